@@ -26,11 +26,15 @@ const NAMES_PER_FOLDER = 10;
 /** Wildcard characters. Real file names may contain them too. */
 const WILD = /[[\]{}?*]/;
 
+const NOTHING = { isFile: () => false, isSymbolicLink: () => false };
+
 const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 
 export interface FoundFiles {
   /** Sorted by pattern, then by name. The paths are not checked yet: they may be of any type, or gone. */
   readonly paths: readonly string[];
+  /** The matches below a wildcard that were regular files when the walk met them. */
+  readonly seenFiles: readonly string[];
   /** Directories that could not be read and limits that were reached: there may be more paths than these. */
   readonly problems: readonly Problem[];
   /** Paths that the patterns reach, but that are skipped on purpose. */
@@ -82,6 +86,7 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
   const { within } = options;
   return {
     paths: within === undefined ? [...walk.paths] : [...walk.paths].filter((path) => within.has(path)),
+    seenFiles: walk.seenFiles,
     problems: [...walk.problems.values()],
     refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
@@ -152,10 +157,11 @@ export function literalNameProblem(
   return `a file with exactly this name exists, but the path is a glob that does not match it; escape it as ${spelling}`;
 }
 
-type Entry = Pick<Dirent, "name" | "isDirectory" | "isSymbolicLink">;
+type Entry = Pick<Dirent, "name" | "isFile" | "isDirectory" | "isSymbolicLink">;
 
 class Walk {
   readonly paths = new Set<string>();
+  readonly seenFiles: string[] = [];
   /** By message: several patterns can run into the same problem. */
   readonly problems = new Map<string, Problem>();
   readonly refusals = new Map<string, Problem>();
@@ -208,7 +214,7 @@ class Walk {
       this.paths.add(path);
       this.#enter(dirname(path));
     }
-    this.isListed &&= refusal === undefined && isNoLink(path);
+    this.isListed &&= refusal === undefined && typeAt(path)?.isSymbolicLink() === false;
   }
 
   #enter(folder: string): void {
@@ -278,10 +284,14 @@ class Walk {
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
-    this.isListed &&= isPlain || (entry === undefined && refusal === undefined && isNoLink(path));
+    const type = entry ?? (refusal === undefined ? typeAt(path) : undefined);
+    this.isListed &&= type?.isSymbolicLink() === false;
     if (refusal !== undefined) this.#refuse(path, refusal);
-    else if (this.paths.size < this.#filesMax) this.paths.add(path);
-    else this.#full();
+    else if (this.paths.size >= this.#filesMax) this.#full();
+    else {
+      this.paths.add(path);
+      if (type?.isFile() === true) this.seenFiles.push(path);
+    }
   }
 
   #full(): void {
@@ -405,10 +415,9 @@ class Walk {
   }
 }
 
-function isNoLink(path: string): boolean {
-  return (
-    unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) === true
-  );
+/** Undefined if `lstat` fails for another reason than a missing name. */
+function typeAt(path: string): Pick<Entry, "isFile" | "isSymbolicLink"> | undefined {
+  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) ?? NOTHING);
 }
 
 function literalDepth(glob: Glob): number {

@@ -224,6 +224,34 @@ suite("a possible loss names a new file that", () => {
     });
 });
 
+suite("a scan lists a log in a new directory, and before the scan has ended", () => {
+  const cases = {
+    "the directory is deleted": ["rm -r j", [], ["j/a.log"]],
+    "the log is deleted": ["rm j/a.log", [], ["j/a.log"]],
+    "the log is compressed": ["gzip j/a.log", ["1"], []],
+    "the log is renamed": ["mv j/a.log j/done", ["1"], []],
+    "the directory is renamed": ["mv j k", ["1"], []],
+  } as const;
+  for (const path of ["**/*.log", "*/a.log"])
+    for (const [name, [command, lines, lost]] of Object.entries(cases))
+      test(`${name}, with ${path}`, async (t) => {
+        const agent = await start(t, { entries: [{ path }] });
+        const { enter } = Watcher.prototype;
+        const { mock } = t.mock.method(
+          Watcher.prototype,
+          "enter",
+          function (this: Watcher, ...args: Parameters<typeof enter>) {
+            enter.apply(this, args);
+            if (basename(args[1]) !== "z") return;
+            mock.restore();
+            agent.exec(command);
+          },
+        );
+        await agent.run("sleep 0.03; mkdir j z; echo 1 > j/a.log", { polls: 20 });
+        assert.deepEqual([agent.lines(), agent.lostPaths()], [lines, lost]);
+      });
+});
+
 suite("a directory that comes and goes unseen", () => {
   const job = (folder: string) => `mkdir -p ${folder}; echo 1 > ${folder}/a.log`;
   for (const [path, command, pattern] of [

@@ -125,6 +125,24 @@ export class NameLog {
       if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
   }
 
+  /**
+   * Tracks files that were created before their directory had a watch. Call this when all events are read, and pass only paths
+   * without a stream. `whereIs` says whether the file is still there, may have been renamed or archived, or is gone with its directory.
+   */
+  listed(paths: readonly string[], whereIs: (path: string) => "named" | "moved" | "deleted"): void {
+    if (paths.length === 0) return;
+    const tracked = new Set(this.#files.values().flatMap(({ path, logPath }) => [path, logPath]));
+    for (const path of paths) {
+      if (tracked.has(path) || isCompressedName(path)) continue;
+      this.events += 1;
+      const file = this.#track(path, "created");
+      if (file === undefined) continue;
+      const state = whereIs(path);
+      if (state === "moved") this.loseTrack(file);
+      if (state === "deleted") this.#delete(path);
+    }
+  }
+
   /** The scan saw the file at this path before it read the events, and has now opened it there. So the events are about that file. */
   opened(path: string): void {
     const file = this.#byPath.get(path);

@@ -1,5 +1,6 @@
 // A new directory has no watch until a scan enters it. If it is gone before that, no event shows whether it had a log.
 
+import { dirname } from "node:path";
 import { TRACKED_FILES_MAX } from "./name-log.ts";
 import type { Hint } from "./watcher.ts";
 
@@ -43,6 +44,14 @@ export class NewFolders {
     if (rename?.isNew === false) return;
     if (rename !== undefined) this.#gone.delete(rename.from);
     if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, { event, atMs });
+  }
+
+  /** The paths that are below a directory which no earlier scan has entered. */
+  belowNew(paths: readonly string[]): readonly string[] {
+    if (this.#present.size + this.#gone.size === 0) return [];
+    const isNew = (folder: string): boolean =>
+      this.#present.has(folder) || this.#gone.has(folder) || (folder !== "/" && isNew(dirname(folder)));
+    return paths.filter((path) => isNew(dirname(path)));
   }
 
   /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */

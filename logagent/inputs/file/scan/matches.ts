@@ -43,6 +43,8 @@ export interface GlobMatches {
 
 /** Matches an entry's glob, and reports the problems that it meets. */
 export class GlobMatcher {
+  /** Gets the files of each walk, before the stat that drops those that are gone. */
+  onListed: ((paths: readonly string[]) => void) | undefined;
   readonly #context: SourceContext;
   readonly #own: OwnMatches;
   readonly #globs: readonly Glob[];
@@ -95,6 +97,7 @@ export class GlobMatcher {
       volumes,
       excluded: this.#excluded,
     });
+    this.onListed?.(found.seenFiles);
     let present = await this.#statAll(found.paths, options);
     const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
     if (targets.length > 0)

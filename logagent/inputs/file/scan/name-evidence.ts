@@ -66,6 +66,7 @@ export class NameEvidence {
   constructor(streams: Streams, pattern: GlobMatcher) {
     this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder, { anyDepth: true }).length > 0);
     this.#pattern = pattern;
+    pattern.onListed = (paths) => this.#trackListed(paths);
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
@@ -153,6 +154,16 @@ export class NameEvidence {
     this.#reportMissedFolders([]);
     this.#reportMissed(
       ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
+    );
+  }
+
+  /** No event has shown the first logs of a new directory, and a long scan may end after they are deleted. */
+  #trackListed(paths: readonly string[]): void {
+    if (paths.length === 0) return;
+    this.#drain();
+    const unknown = this.#newFolders.belowNew(paths).filter((path) => !this.#hasCheckpoint(path));
+    this.#log.listed(unknown, (path) =>
+      mayExist(path) ? "named" : mayExist(dirname(path)) ? "moved" : "deleted",
     );
   }
 
