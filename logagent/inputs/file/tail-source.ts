@@ -11,7 +11,6 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
-import { LARGE_TASK_MIN } from "./discovery/scan-schedule.ts";
 import type { Hint } from "./discovery/watcher.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
@@ -346,7 +345,7 @@ export class TailSource {
   #hurryScanOf(changed: string, folder: string): boolean {
     if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.includes(folder))
       return false;
-    if (this.#withoutFilesSinceMs === undefined) this.#context.timing.hinted(changed);
+    if (this.#withoutFilesSinceMs === undefined || this.isWatched) this.#context.timing.hinted(changed);
     else this.#context.timing.hurry();
     return true;
   }
@@ -402,10 +401,9 @@ export class TailSource {
         this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale: this.#scanner.isStale });
       }
     };
-    const isLarge = this.#scanner.planner.folders.length + this.openFiles >= LARGE_TASK_MIN;
     this.#tailer.scanStarted();
     try {
-      await scans.run(scan, { signal, isLarge });
+      await scans.run(scan, { signal, isLarge: this.#scanner.planner.isLarge });
       this.#context.problems.clear("scan");
     } catch (error) {
       if (signal.aborted) return;

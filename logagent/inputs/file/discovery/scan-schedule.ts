@@ -19,15 +19,13 @@ const PAUSE_FACTOR = 4;
 export const REST_MAX_MS = 30_000;
 
 /** With more changed names than this, a scan covers the whole glob. */
-export const CHANGED_NAMES_MAX = 32;
+export const CHANGED_NAMES_MAX = 128;
 
 /** The interval between searches for rotated files while nothing changes. */
 export const SEARCH_MS = 10_000;
 
 /** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
 export const SCANS_AT_ONCE_MAX = 4;
-/** A task with this many directories and open files is large: its scan can take seconds. */
-export const LARGE_TASK_MIN = 1_000;
 
 interface FinishedScan {
   readonly beganAtMs: number;

@@ -38,6 +38,8 @@ const SEARCH_BEFORE_STOP_MS = REST_MAX_MS;
 
 /** A partial scan handles this many files without yielding to the event loop. */
 const PARTIAL_FILES_MAX = 1_000;
+/** A task with this many directories and files is large. */
+const LARGE_TASK_MIN = 1_000;
 
 /** The findings of a scan, and the steps that follow from them. */
 export interface ScanPlan {
@@ -81,6 +83,11 @@ export class ScanPlanner {
     this.pattern = new GlobMatcher(streams.context);
     this.archives = streams.context.entry.archives === true ? new SelectedArchives(streams) : undefined;
     this.#coveredSince = new CoveredSince(streams.context);
+  }
+
+  /** Whether a full scan can take seconds. */
+  get isLarge(): boolean {
+    return this.folders.length + this.#matchedPaths.length >= LARGE_TASK_MIN;
   }
 
   /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
@@ -153,7 +160,8 @@ export class ScanPlanner {
       within.has(path) ? "inside" : "outside",
     );
     // A full scan may still have to follow, so this one must be much smaller.
-    if (inside.length > Math.min(outside.length, PARTIAL_FILES_MAX)) return undefined;
+    const otherNames = outside.length + (this.isLarge ? this.folders.length : 0);
+    if (inside.length > Math.min(otherNames, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
     const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({
       ...options,

@@ -139,6 +139,15 @@ test("partial scans don't postpone the full scan, and a name that is reported du
   assert.deepEqual(scanAt(1_100), [false, 2_000]);
 });
 
+test("a large tree with few logs is not scanned in full for a deleted log [slow]", async () => {
+  await using task = await containers("**/*.log");
+  for (let i = 0; i < 1_000; i += 1) mkdirSync(task.fixture.path(`old/${i}`), { recursive: true });
+  task.write("a/other.log", "1\n");
+  await task.fixture.run(task.running, 3 * SCAN_MS);
+  rmSync(task.fixture.path("a"), { recursive: true });
+  assert.ok(await task.scansOnly("a"));
+});
+
 for (const glob of ["*/0.log", "*/*.log*", "**/*.log"])
   suite(`a reported name in ${glob}`, () => {
     test("is scanned alone, and the full scan finds the names that no event has reported", async () => {
