@@ -183,6 +183,8 @@ class Walk {
   readonly #entered = new Set<string>();
   #isFull = false;
   #namesInTurn = 0;
+  /** `**` and the segment after it list a directory one after the other. */
+  #lastListing: { readonly folder: string; readonly batches: readonly (readonly Entry[])[] } | undefined;
 
   constructor({
     signal,
@@ -343,9 +345,11 @@ class Walk {
     this.#foldersRead.add(folder);
     const limit = isLast ? this.#filesMax : this.#foldersMax;
     const found: Entry[] = [];
+    const batches: (readonly Entry[])[] = [];
     try {
       for await (const entries of this.#entriesOf(folder)) {
         this.#signal.throwIfAborted();
+        if (batches.length < 2) batches.push(entries);
         for (const entry of entries) {
           if (this.#within?.overlaps(child(folder, entry.name)) === false) continue;
           const isWanted =
@@ -358,6 +362,7 @@ class Walk {
         else this.#tooManyFolders();
         break;
       }
+      this.#lastListing = batches.length === 1 && found.length <= limit ? { folder, batches } : undefined;
     } catch (error) {
       this.#signal.throwIfAborted();
       const code = errorCode(error);
@@ -370,6 +375,7 @@ class Walk {
 
   /** Above its subtrees, a partial walk stats a few names instead of listing all. Throws what `lstat` and `readFolder` throw. */
   #entriesOf(folder: string): Iterable<readonly Entry[]> | AsyncIterable<readonly Entry[]> {
+    if (this.#lastListing?.folder === folder) return this.#lastListing.batches;
     const names = this.#within?.namesIn(folder);
     if (names === undefined) return readFolder(folder);
     const entries: Entry[] = [];
