@@ -267,11 +267,17 @@ class Walk {
 
   #step(path: string, glob: Glob, at: number, entry?: Entry): Promise<void> | undefined {
     if (at < glob.segments.length - 1) {
-      const isFolder = entry === undefined || entry.isDirectory() || this.#isLinkToFolder(entry, path);
+      const isFolder =
+        entry === undefined ? this.#mayExist(path) : entry.isDirectory() || this.#isLinkToFolder(entry, path);
       return isFolder ? this.#descend(path, glob, at + 1) : undefined;
     }
     if (entry?.isDirectory() !== true) this.#add(path, entry);
     return undefined;
+  }
+
+  /** A missing directory is left out of `folders`: it can't be watched, and its parent shows when it appears. */
+  #mayExist(path: string): boolean {
+    return this.#mounts.refusalBehind(path) !== undefined || typeAt(path) !== NOTHING;
   }
 
   async #yieldTurn(): Promise<void> {

@@ -764,3 +764,11 @@ suite("an unopened log that leaves the watched directories and comes back is no 
       assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
     });
 });
+
+test("an entry is watched although one site has no log directory yet", async (t) => {
+  const agent = await start(t, { entries: [{ path: "*/logs/*.log" }], before: "mkdir -p shop/logs blog" });
+  assert.ok(agent.tasks[0]!.source.isWatched);
+  await agent.run("mkdir blog/logs; echo 1 > blog/logs/a.log", { polls: 2 });
+  await agent.run("echo 2 > blog/logs/b.log; rm blog/logs/b.log");
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["blog/logs/b.log"]]);
+});
