@@ -17,6 +17,9 @@ export const REOPEN_MS = 60_000;
 /** An overflow of the kernel's queue is logged at most this often. */
 const OVERFLOW_WARNING_MS = 60_000;
 
+/** The kernel queues an event for each watch that is removed, so those of a large tree would overflow the queue. */
+const REMOVALS_PER_READ = 1_000;
+
 /** The events of this many concurrent renames may be interleaved. */
 const RENAMES_MAX = 16;
 
@@ -141,7 +144,11 @@ export class Watcher {
       if (isNew && folder.watch !== undefined) target.hint({ kind: "names", path });
       else if (this.#start(folder)) target.hint({ kind: "names", path });
     }
-    if (paths.size > joined) for (const path of paths.difference(new Set(wanted))) this.#leave(target, path);
+    if (paths.size <= joined) return;
+    for (const [at, path] of [...paths.difference(new Set(wanted))].entries()) {
+      this.#leave(target, path);
+      if ((at + 1) % REMOVALS_PER_READ === 0) this.drain();
+    }
   }
 
   /** Stops the hints about directories to `target`. */

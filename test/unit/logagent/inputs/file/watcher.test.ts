@@ -248,3 +248,15 @@ test("large targets share one limit on directories, which leaves a small target 
   watcher.forget(all[2]!.target);
   assert.ok(second!().isCovered);
 });
+
+test("the end of more watches than the kernel's default queue holds is no overflow [slow]", async (context) => {
+  const count = 17_000;
+  const { root, watcher, take } = await watched(context, { watchedFoldersMax: count });
+  const folders = Array.from({ length: count }, (_, i) => join(root, `tree/${i}`));
+  for (const folder of folders) mkdirSync(folder, { recursive: true });
+  take();
+  const large = { hint: () => undefined };
+  watcher.watch(large, folders);
+  watcher.forget(large);
+  assert.deepEqual(take(), []);
+});
