@@ -153,7 +153,9 @@ export class Watcher {
 
   /** Stops the hints about directories to `target`. */
   forget(target: HintTarget): void {
-    this.watch(target, []);
+    // A rename that is read meanwhile makes it join another directory.
+    do this.watch(target, []);
+    while (this.#ofTarget.get(target)?.size !== 0);
     this.#ofTarget.delete(target);
   }
 
