@@ -85,7 +85,8 @@ export function startAfter(
 ): LinePosition | undefined {
   if (end?.log === undefined) return undefined;
   // A runtime rotates only between rows. After a torn row, only the streams that have had no row since a loss continue.
-  const names = end.log.row === undefined ? RUNTIME_STREAMS : (end.log.afterLoss ?? []);
+  const { row, afterLoss } = end.log;
+  const names = row === undefined ? RUNTIME_STREAMS : (afterLoss ?? []).filter((name) => name !== row.stream);
   const streams: StreamPositions = {};
   for (const name of names) {
     const from = end.log.joined?.ends[name];
@@ -102,7 +103,7 @@ export function startAfter(
   return RUNTIME_STREAMS.filter((name) => streams[name] === SECOND_PART).reduce(withUnknownVerdict, {
     ...rest,
     ...(continued.length > 0 && { groups: Object.fromEntries(continued) }),
-    log: { streams, ...(end.log.afterLoss && { afterLoss: end.log.afterLoss }) },
+    log: { streams, ...(afterLoss && { afterLoss: afterLoss.filter((name) => name !== row?.stream) }) },
   });
 }
 

@@ -419,3 +419,11 @@ suite("a missed file masks only the line after it, among files that were compres
   test("if one is on each side", () =>
     assertHolds({ ...container, ops: [append, poll, rotate, ...archived, ...missed, ...archived, append] }));
 });
+
+test("a torn row uses up its stream's mask", () =>
+  assertHolds({
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    ops: [append, poll, stop, { op: "delete" }, { op: "append", part: 0.65 }, rotate, append],
+  }));
