@@ -34,6 +34,8 @@ const SKIP_BYTES_MIN = 1024 * 1024;
 /** Finding a timestamp can take 10 µs, and a live line needs several turns of the event loop. */
 const RECORDS_PER_TURN = 256;
 const ACK_POLL_MS = 1_000;
+/** The last byte of a newline in any encoding, or none outside the chunk. */
+const LINE_ENDS: ReadonlySet<number | undefined> = new Set([0x0a, 0x00, undefined]);
 
 export interface Sending extends Abortable {
   readonly id: string;
@@ -139,16 +141,20 @@ function repairableGaps(
 
 /** The bytes of a run, except the missing records that were left out. Lines that the filters drop need no other replay. */
 function replayedRanges(
-  { spans }: RecordRun,
+  { spans, chunk }: RecordRun,
   selected: readonly LineSpans[],
   missing: readonly ByteRange[],
 ): readonly ByteRange[] {
   const { base, count, starts, positions = starts } = spans;
   const sent = selected.map(({ from, to }): ByteRange => [from, to]);
   const offsets = Array.from({ length: count }, (_, record) => base + positions[record]!);
+  // A timeout had split such a line. The replay makes one record of it, which starts before its missing part.
+  const inLines = missing.map(([from]) => from).filter((from) => !LINE_ENDS.has(chunk[from - base - 1]));
+  const isMissing = ([from, to]: ByteRange) =>
+    hasOffset(missing, from) || inLines.some((offset) => from < offset && offset < to);
   const leftOut = offsets
     .map((from, record): ByteRange => [from, offsets[record + 1] ?? spans.to])
-    .filter(([from]) => hasOffset(missing, from) && !hasOffset(sent, from));
+    .filter((record) => isMissing(record) && !hasOffset(sent, record[0]));
   return subtract([[spans.from, spans.to]], leftOut);
 }
 

@@ -427,3 +427,26 @@ test("a torn row uses up its stream's mask", () =>
     rules: { redact: true },
     ops: [append, poll, stop, { op: "delete" }, { op: "append", part: 0.65 }, rotate, append],
   }));
+
+test("a repair that does not send the rejected rest of a line leaves its gap open", () =>
+  assertHolds({
+    barriers: "periodic",
+    inotify: { wakes: "after the poll" },
+    ops: [
+      ...[
+        { op: "append", part: 0.37 } as const,
+        { op: "rename" } as const,
+        poll,
+        poll,
+        poll,
+        { op: "ack" } as const,
+      ],
+      ...[
+        { op: "append to rotated" } as const,
+        { op: "remove entry" } as const,
+        { op: "start" } as const,
+        poll,
+      ],
+      { op: "reject" },
+    ],
+  }));
