@@ -513,6 +513,14 @@ suite("the rest of a line whose start is lost is masked", () => {
       ...rest,
       ...archive(3),
     ],
+    "between archives that were made newest first": [
+      row("F a"),
+      rotate(2),
+      ...missed,
+      ...rest,
+      rotate(3),
+      ...[3, 2].map((n) => `for f in *${n}; do gzip < $f > $f.gz; rm $f; done`),
+    ],
     "after a missed file and a torn row": [...missed, tornRow, rotate(2), ...rest],
   };
   for (const [name, steps] of Object.entries(cases))

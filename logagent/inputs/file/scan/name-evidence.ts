@@ -264,21 +264,24 @@ export class NameEvidence {
 
   /** Each new rotated file of a log stands for one file that the events have lost track of. */
   #accountFor(logPath: string, ofLog: readonly FoundFile[]): void {
+    if (this.#log.files.size === 0) return;
     const checkpointOf = ({ stats }: FoundFile) => this.#context.deps.registry.checkpointsOf(stats).at(-1);
     const found = ofLog.filter(checkpointOf).sort(byAge);
     const lost = [...this.#log.files]
       .filter((file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath))
       .filter(({ state }) => state !== "named" && state !== "deleted");
-    // The order decides which line is masked after a missed file, so it must not rest on a guess.
-    const isOneToOne = found.length === lost.length && found.every((one, at) => this.#mayBe(one, lost[at]!));
+    // The order decides which line is masked after a missed file. An archive's age may be that of its compression, so it
+    // gives the order only if the files were also lost track of in the order of their creation.
+    const isInOrder = (file: TrackedFile, at: number) =>
+      this.#mayBe(found[at]!, file) && file.lastEvent > (lost[at - 1]?.lastEvent ?? 0);
+    const isOneToOne = found.length === lost.length && lost.every(isInOrder);
     for (const one of found) {
       const fitting = lost.filter((file) => this.#log.files.has(file) && this.#mayBe(one, file));
-      const file = isOneToOne
-        ? fitting[0]
-        : (fitting.findLast(({ state }) => state === "archived") ?? fitting.at(-1));
-      if (file === undefined) continue;
-      this.#log.remove(file);
-      if (isOneToOne) this.#streams.noteArrival(checkpointOf(one), file.firstEvent);
+      const sure =
+        fitting.find(({ ownArchive }) => ownArchive === one.path) ?? (isOneToOne ? fitting[0] : undefined);
+      const file = sure ?? fitting.findLast(({ state }) => state === "archived") ?? fitting.at(-1);
+      if (file !== undefined) this.#log.remove(file);
+      this.#streams.noteArrival(checkpointOf(one), sure?.firstEvent);
     }
   }
 
