@@ -226,13 +226,14 @@ suite("a possible loss names a new file that", () => {
 
 suite("a scan lists a log in a new directory, and before the scan has ended", () => {
   const cases = {
-    "the directory is deleted": ["rm -r j", [], ["j/a.log"]],
-    "the log is deleted": ["rm j/a.log", [], ["j/a.log"]],
-    "the log is compressed": ["gzip j/a.log", ["1"], []],
-    "the log is renamed": ["mv j/a.log j/done", ["1"], []],
-    "the directory is renamed": ["mv j k", ["1"], []],
+    "the directory is deleted": ["rm -r p", [], ["p/j/a.log"]],
+    "the log is deleted": ["rm p/j/a.log", [], ["p/j/a.log"]],
+    "the log is compressed": ["gzip p/j/a.log", ["1"], []],
+    "the log is renamed": ["mv p/j/a.log p/j/done", ["1"], []],
+    "the directory is renamed": ["mv p/j p/k", ["1"], []],
+    "its parent is renamed": ["mv p q", ["1"], []],
   } as const;
-  for (const path of ["**/*.log", "*/a.log"])
+  for (const path of ["**/*.log", "*/*/a.log"])
     for (const [name, [command, lines, lost]] of Object.entries(cases))
       test(`${name}, with ${path}`, async (t) => {
         const agent = await start(t, { entries: [{ path }] });
@@ -247,9 +248,16 @@ suite("a scan lists a log in a new directory, and before the scan has ended", ()
             agent.exec(command);
           },
         );
-        await agent.run("sleep 0.03; mkdir j z; echo 1 > j/a.log", { polls: 20 });
+        await agent.run("sleep 0.03; mkdir -p p/j z; echo 1 > p/j/a.log", { polls: 20 });
         assert.deepEqual([agent.lines(), agent.lostPaths()], [lines, lost]);
       });
+});
+
+test("a shipped log that is moved into a new directory and deleted there is no loss", async (t) => {
+  const agent = await start(t, { entries: [{ path: "**/*.log" }], before: "echo 1 > a.log" });
+  await agent.run("sleep 0.03; mkdir old; mv a.log old/", { polls: 3 });
+  await agent.run("rm -r old", { polls: 30 });
+  assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
 });
 
 suite("a directory that comes and goes unseen", () => {

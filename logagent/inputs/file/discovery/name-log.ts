@@ -126,8 +126,8 @@ export class NameLog {
   }
 
   /**
-   * Tracks files that were created before their directory had a watch. Call this when all events are read, and pass only paths
-   * without a stream. `whereIs` says whether the file is still there, may have been renamed or archived, or is gone with its directory.
+   * Tracks files that were created before their directory had a watch. Call this when all events are read, and pass only files
+   * without a checkpoint. `whereIs` says whether the file is still there, may have been renamed or archived, or is gone with its directory.
    */
   listed(paths: readonly string[], whereIs: (path: string) => "named" | "moved" | "deleted"): void {
     if (paths.length === 0) return;

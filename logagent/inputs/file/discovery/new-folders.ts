@@ -1,6 +1,7 @@
 // A new directory has no watch until a scan enters it. If it is gone before that, no event shows whether it had a log.
 
 import { dirname } from "node:path";
+import { memoize } from "../../../../base/memoize.ts";
 import { TRACKED_FILES_MAX } from "./name-log.ts";
 import type { Hint } from "./watcher.ts";
 
@@ -19,6 +20,8 @@ export class NewFolders {
   /** The directories that no scan has entered. `event` is the sequence number of the last event, and `atMs` when it was read. */
   readonly #present = new Map<string, { readonly event: number; readonly atMs: number }>();
   readonly #gone = new Map<string, MissedFolder & { readonly event: number }>();
+  /** The former paths of the directories that were renamed within the glob since the last scan. */
+  readonly #renamed = new Set<string>();
   /** The first half of the last rename of a directory of the glob. */
   #rename:
     | { readonly cookie: number | undefined; readonly from: string; readonly isNew: boolean }
@@ -41,6 +44,8 @@ export class NewFolders {
       return;
     }
     const rename = change === "moved-to" && this.#rename?.cookie === cookie ? this.#rename : undefined;
+    this.#renamed.delete(path);
+    if (rename !== undefined && this.#renamed.size < TRACKED_FILES_MAX) this.#renamed.add(rename.from);
     if (rename?.isNew === false) return;
     if (rename !== undefined) this.#gone.delete(rename.from);
     if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, { event, atMs });
@@ -49,13 +54,16 @@ export class NewFolders {
   /** The paths that are below a directory which no earlier scan has entered. */
   belowNew(paths: readonly string[]): readonly string[] {
     if (this.#present.size + this.#gone.size === 0) return [];
-    const isNew = (folder: string): boolean =>
-      this.#present.has(folder) || this.#gone.has(folder) || (folder !== "/" && isNew(dirname(folder)));
+    const isNew: (folder: string) => boolean = memoize((folder: string) => {
+      if (folder === "/" || this.#renamed.has(folder)) return false;
+      return this.#present.has(folder) || this.#gone.has(folder) || isNew(dirname(folder));
+    });
     return paths.filter((path) => isNew(dirname(path)));
   }
 
   /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */
   takeMissed(entered: readonly string[], scannedEvents: number): readonly MissedFolder[] {
+    this.#renamed.clear();
     if (this.#present.size + this.#gone.size === 0) return [];
     const inScan = new Set(entered);
     for (const [path, { event }] of this.#present)

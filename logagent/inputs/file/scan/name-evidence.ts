@@ -28,7 +28,7 @@ import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
+import { type NameLog, TRACKED_FILES_MAX, type TrackedFile } from "../discovery/name-log.ts";
 import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { Hint } from "../discovery/watcher.ts";
@@ -161,7 +161,18 @@ export class NameEvidence {
   #trackListed(paths: readonly string[]): void {
     if (paths.length === 0) return;
     this.#drain();
-    const unknown = this.#newFolders.belowNew(paths).filter((path) => !this.#hasCheckpoint(path));
+    // A known log may have been moved there.
+    const isKnown = (path: string) => {
+      const stats = this.#statOf(path);
+      return (
+        this.#hasCheckpoint(path) ||
+        (stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0)
+      );
+    };
+    const unknown = this.#newFolders
+      .belowNew(paths)
+      .slice(0, TRACKED_FILES_MAX)
+      .filter((path) => !isKnown(path));
     this.#log.listed(unknown, (path) =>
       mayExist(path) ? "named" : mayExist(dirname(path)) ? "moved" : "deleted",
     );
