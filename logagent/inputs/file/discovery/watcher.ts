@@ -6,7 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
-import { COPY_FOLDERS_MAX, OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
+import { OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
 
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
 const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
@@ -74,6 +74,8 @@ export class Watcher {
   #inotify: Inotify | undefined;
   readonly #folders = new Map<string, Folder>();
   readonly #ofTarget = new Map<HintTarget, Set<string>>();
+  /** The targets whose directories did not fit into the shared limit. */
+  readonly #refused = new WeakSet<HintTarget>();
   /** By watch descriptor. Several paths may lead to one directory. */
   readonly #foldersOf = new Map<number, Set<Folder>>();
   readonly #foldersBelow = new Map<number, Set<Folder>>();
@@ -127,24 +129,31 @@ export class Watcher {
   /** Call this before a scan looks into a directory. That also moves the watch, if another directory has taken the path. */
   enter(target: HintTarget, path: string): void {
     const paths = this.#ofTarget.get(target);
-    if (paths !== undefined && (paths.has(path) || this.#hasRoom(paths.size, path)))
-      this.#start(this.#join(target, path));
+    if (paths === undefined) return;
+    const mayShare = !this.#refused.has(target) && this.#folders.size < this.#foldersMax;
+    if (paths.size < OWN_FOLDERS_MAX || paths.has(path) || mayShare) this.#start(this.#join(target, path));
+  }
+
+  /** Whether the target may watch all these directories. If not, it must keep to OWN_FOLDERS_MAX, so that another target can fit. */
+  admits(target: HintTarget, paths: readonly string[]): boolean {
+    const added = () => paths.filter((path) => !this.#folders.has(path)).length;
+    const fits = paths.length <= OWN_FOLDERS_MAX || this.#folders.size + added() <= this.#foldersMax;
+    if (fits) this.#refused.delete(target);
+    else this.#refused.add(target);
+    return fits;
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
   watch(target: HintTarget, wanted: readonly string[]): void {
     const paths = getOrCompute(this.#ofTarget, target, () => new Set());
-    let joined = 0;
     for (const path of wanted) {
       const isNew = !paths.has(path);
-      if (isNew && !this.#hasRoom(paths.size, path, { reserve: COPY_FOLDERS_MAX })) continue;
-      joined += 1;
       if (!isNew && this.#folders.get(path)?.watch !== undefined) continue;
       const folder = this.#join(target, path);
       if (isNew && folder.watch !== undefined) target.hint({ kind: "names", path });
       else if (this.#start(folder)) target.hint({ kind: "names", path });
     }
-    if (paths.size <= joined) return;
+    if (paths.size <= wanted.length) return;
     for (const [at, path] of [...paths.difference(new Set(wanted))].entries()) {
       this.#leave(target, path);
       if ((at + 1) % REMOVALS_PER_READ === 0) this.drain();
@@ -174,10 +183,8 @@ export class Watcher {
     });
   }
 
-  /** Whether a target that has `count` directories may add this one. */
-  #hasRoom(count: number, path: string, { reserve = 0 } = {}): boolean {
-    if (count < OWN_FOLDERS_MAX + reserve || this.#folders.has(path)) return true;
-    return this.#folders.size < (this.#options.watchedFoldersMax ?? watchedFoldersMax()) + reserve;
+  get #foldersMax(): number {
+    return this.#options.watchedFoldersMax ?? watchedFoldersMax();
   }
 
   #join(target: HintTarget, path: string): Folder {

@@ -8,7 +8,7 @@ import type { MountTable } from "../../../files/mounts.ts";
 import { FOLDER_SETTLED_MS, statOf } from "../../../files/stat.ts";
 import type { FileWatch, FileWatches } from "../discovery/file-watches.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { COPY_FOLDERS_MAX, watchedFoldersMax } from "../discovery/watch-limits.ts";
+import { COPY_FOLDERS_MAX, OWN_FOLDERS_MAX } from "../discovery/watch-limits.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { SourceContext } from "./context.ts";
 
@@ -25,6 +25,7 @@ export interface TaskWatches {
   /** The watch of a file has ended. */
   onEnd(file: OpenFile, cause: "changed" | "revoked"): void;
   enter(folder: string): void;
+  admits(folders: readonly string[]): boolean;
   covers(folders: readonly string[]): boolean;
   drain(): void;
 }
@@ -64,15 +65,10 @@ export class WatchList {
   folders(ofPattern: readonly string[]): readonly string[] {
     if (this.#merged?.ofPattern === ofPattern) return this.#merged.all;
     const copyFolders = this.#written.values().flatMap((written) => written.copyFolders);
-    const all = new Set([
-      ...ofPattern.slice(0, watchedFoldersMax()),
-      ...this.#written.keys(),
-      ...copyFolders,
-    ]);
-    this.#merged = {
-      ofPattern,
-      all: [...all].slice(0, Math.min(ofPattern.length, watchedFoldersMax()) + COPY_FOLDERS_MAX),
-    };
+    const admitted =
+      this.#events?.admits(ofPattern) === false ? ofPattern.slice(0, OWN_FOLDERS_MAX) : ofPattern;
+    const all = new Set([...admitted, ...this.#written.keys(), ...copyFolders]);
+    this.#merged = { ofPattern, all: [...all].slice(0, admitted.length + COPY_FOLDERS_MAX) };
     return this.#merged.all;
   }
 

@@ -21,6 +21,7 @@ import { systemClock as clock } from "../../../../../base/async/clock.ts";
 import { garbageCollector } from "../../../../../base/runtime/v8.ts";
 import { openInotify as openKernelInotify } from "../../../../../logagent/files/inotify.ts";
 import { MountTable } from "../../../../../logagent/files/mounts.ts";
+import { OWN_FOLDERS_MAX } from "../../../../../logagent/inputs/file/discovery/watch-limits.ts";
 import {
   type Hint,
   type NameHint,
@@ -229,29 +230,31 @@ test("no reference is kept to a forgotten target whose last file watch had ended
 });
 
 test("large targets share one limit on directories, which leaves a small target its own", async (context) => {
-  const { root, watcher } = await watched(context, { watchedFoldersMax: 1_500 });
-  const [first, second, small] = [1_300, 1_300, 1_000].map((count, at) => {
+  const { root, watcher } = await watched(context, { watchedFoldersMax: 3_000 });
+  const [first, second, small] = [1_800, 1_800, 1_000].map((count, at) => {
     const folders = Array.from({ length: count }, (_, i) => join(root, `${at}/${i}`));
     for (const folder of folders) mkdirSync(folder, { recursive: true });
     const target = { hint: () => undefined };
-    return () => {
-      watcher.watch(target, folders);
-      return { target, isCovered: watcher.covers(target, folders, mounted("ext4")) };
+    watcher.watch(target, []);
+    /** What a task does after a scan. Returns how many of its directories are watched. */
+    const settle = () => {
+      watcher.watch(target, watcher.admits(target, folders) ? folders : folders.slice(0, OWN_FOLDERS_MAX));
+      return folders.filter((one) => watcher.covers(target, [one], ext4)).length;
     };
+    return { target, folders, settle };
   });
-  const all = [first!(), second!(), small!()];
-  assert.deepEqual(
-    all.map(({ isCovered }) => isCovered),
-    [true, false, true],
-  );
-  watcher.forget(all[0]!.target);
-  watcher.forget(all[2]!.target);
-  assert.ok(second!().isCovered);
+  const ext4 = mounted("ext4");
+  // Their scans run at the same time.
+  for (let at = 0; at < 1_800; at += 1)
+    for (const { target, folders } of [first!, second!]) watcher.enter(target, folders[at]!);
+  assert.deepEqual([first!.settle(), second!.settle(), small!.settle()], [OWN_FOLDERS_MAX, 1_800, 1_000]);
+  watcher.forget(second!.target);
+  assert.equal(first!.settle(), 1_800);
 });
 
 test("the end of more watches than the kernel's default queue holds is no overflow [slow]", async (context) => {
   const count = 17_000;
-  const { root, watcher, take } = await watched(context, { watchedFoldersMax: count });
+  const { root, watcher, take } = await watched(context);
   const folders = Array.from({ length: count }, (_, i) => join(root, `tree/${i}`));
   for (const folder of folders) mkdirSync(folder, { recursive: true });
   take();
