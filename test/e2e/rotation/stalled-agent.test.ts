@@ -712,7 +712,8 @@ suite("svlogd's processor compresses a rotated file without giving it an extensi
 test("a job's directory may move to another entry, and its log may be compressed there", async (t) => {
   const entries = [{ path: "running/*/*.log" }, { path: "done/*/*.log" }];
   const agent = await start(t, { entries, before: "mkdir -p running/job done; echo 1 > running/job/a.log" });
-  await agent.run("echo 2 >> running/job/a.log; mv running/job done/");
+  // Only an archive that is younger than its mtime can be told from another job's with the same lines.
+  await agent.run("echo 2 >> running/job/a.log; mv running/job done/; sleep 0.03");
   await agent.run("gzip -r done", { polls: 20 });
   assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2"], [], []]);
 });
