@@ -26,8 +26,6 @@ const NAMES_PER_FOLDER = 10;
 /** Wildcard characters. Real file names may contain them too. */
 const WILD = /[[\]{}?*]/;
 
-const NOTHING = { isFile: () => false, isSymbolicLink: () => false };
-
 const inSlices = runInSlices({ clock: systemClock, later: systemLater });
 
 export interface FoundFiles {
@@ -158,6 +156,7 @@ export function literalNameProblem(
 }
 
 type Entry = Pick<Dirent, "name" | "isFile" | "isDirectory" | "isSymbolicLink">;
+type NameType = "file" | "link" | "other" | "missing" | "unknown";
 
 class Walk {
   readonly paths = new Set<string>();
@@ -184,7 +183,7 @@ class Walk {
   #isFull = false;
   #namesInTurn = 0;
   /** `**` and the segment after it list a directory one after the other. */
-  #lastListing: { readonly folder: string; readonly batches: readonly (readonly Entry[])[] } | undefined;
+  #lastListing: { readonly folder: string; readonly entries: readonly Entry[] } | undefined;
 
   constructor({
     signal,
@@ -216,7 +215,7 @@ class Walk {
       this.paths.add(path);
       this.#enter(dirname(path));
     }
-    this.isListed &&= refusal === undefined && typeAt(path)?.isSymbolicLink() === false;
+    this.isListed &&= isNoLink(this.#typeAt(path));
   }
 
   #enter(folder: string): void {
@@ -267,17 +266,20 @@ class Walk {
 
   #step(path: string, glob: Glob, at: number, entry?: Entry): Promise<void> | undefined {
     if (at < glob.segments.length - 1) {
+      // A missing directory is left out of `folders`: it can't be watched, and its parent shows when it appears.
       const isFolder =
-        entry === undefined ? this.#mayExist(path) : entry.isDirectory() || this.#isLinkToFolder(entry, path);
+        entry === undefined
+          ? this.#typeAt(path) !== "missing"
+          : entry.isDirectory() || this.#isLinkToFolder(entry, path);
       return isFolder ? this.#descend(path, glob, at + 1) : undefined;
     }
     if (entry?.isDirectory() !== true) this.#add(path, entry);
     return undefined;
   }
 
-  /** A missing directory is left out of `folders`: it can't be watched, and its parent shows when it appears. */
-  #mayExist(path: string): boolean {
-    return this.#mounts.refusalBehind(path) !== undefined || typeAt(path) !== NOTHING;
+  #typeAt(path: string): NameType {
+    if (this.#mounts.refusalBehind(path) !== undefined) return "unknown";
+    return unlessSystemError(() => typeOf(lstatSync(path, { throwIfNoEntry: false }))) ?? "unknown";
   }
 
   async #yieldTurn(): Promise<void> {
@@ -292,13 +294,13 @@ class Walk {
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
-    const type = entry ?? (refusal === undefined ? typeAt(path) : undefined);
-    this.isListed &&= type?.isSymbolicLink() === false;
+    const type = entry === undefined ? this.#typeAt(path) : typeOf(entry);
+    this.isListed &&= isNoLink(type);
     if (refusal !== undefined) this.#refuse(path, refusal);
     else if (this.paths.size >= this.#filesMax) this.#full();
     else {
       this.paths.add(path);
-      if (type?.isFile() === true) this.seenFiles.push(path);
+      if (type === "file") this.seenFiles.push(path);
     }
   }
 
@@ -351,11 +353,12 @@ class Walk {
     this.#foldersRead.add(folder);
     const limit = isLast ? this.#filesMax : this.#foldersMax;
     const found: Entry[] = [];
-    const batches: (readonly Entry[])[] = [];
+    let batches = 0;
     try {
       for await (const entries of this.#entriesOf(folder)) {
         this.#signal.throwIfAborted();
-        if (batches.length < 2) batches.push(entries);
+        batches += 1;
+        this.#lastListing = batches === 1 ? { folder, entries } : undefined;
         for (const entry of entries) {
           if (this.#within?.overlaps(child(folder, entry.name)) === false) continue;
           const isWanted =
@@ -366,10 +369,11 @@ class Walk {
         if (found.length <= limit) continue;
         if (isLast) this.#full();
         else this.#tooManyFolders();
+        this.#lastListing = undefined;
         break;
       }
-      this.#lastListing = batches.length === 1 && found.length <= limit ? { folder, batches } : undefined;
     } catch (error) {
+      this.#lastListing = undefined;
       this.#signal.throwIfAborted();
       const code = errorCode(error);
       if (code !== "ENOENT" && code !== "ENOTDIR") {
@@ -381,7 +385,7 @@ class Walk {
 
   /** Above its subtrees, a partial walk stats a few names instead of listing all. Throws what `lstat` and `readFolder` throw. */
   #entriesOf(folder: string): Iterable<readonly Entry[]> | AsyncIterable<readonly Entry[]> {
-    if (this.#lastListing?.folder === folder) return this.#lastListing.batches;
+    if (this.#lastListing?.folder === folder) return [this.#lastListing.entries];
     const names = this.#within?.namesIn(folder);
     if (names === undefined) return readFolder(folder);
     const entries: Entry[] = [];
@@ -427,9 +431,14 @@ class Walk {
   }
 }
 
-/** Undefined if `lstat` fails for another reason than a missing name. */
-function typeAt(path: string): Pick<Entry, "isFile" | "isSymbolicLink"> | undefined {
-  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) ?? NOTHING);
+function typeOf(entry: Omit<Entry, "name"> | undefined): NameType {
+  if (entry === undefined) return "missing";
+  if (entry.isSymbolicLink()) return "link";
+  return entry.isFile() ? "file" : "other";
+}
+
+function isNoLink(type: NameType): boolean {
+  return type !== "link" && type !== "unknown";
 }
 
 function literalDepth(glob: Glob): number {

@@ -41,10 +41,14 @@ export interface GlobMatches {
   readonly hasSkipped: boolean;
 }
 
+export interface MatchOptions extends Abortable, Pick<WalkOptions, "onFolder"> {
+  readonly within?: Subtrees;
+  /** Gets the files that the walk has seen, before the stat that drops those that are gone. */
+  readonly onListed?: ((paths: readonly string[]) => void) | undefined;
+}
+
 /** Matches an entry's glob, and reports the problems that it meets. */
 export class GlobMatcher {
-  /** Gets the files of each walk, before the stat that drops those that are gone. */
-  onListed: ((paths: readonly string[]) => void) | undefined;
   readonly #context: SourceContext;
   readonly #own: OwnMatches;
   readonly #globs: readonly Glob[];
@@ -82,9 +86,7 @@ export class GlobMatcher {
   }
 
   /** Pass `within` only if the task has no problems, because those of other paths would be cleared. Rejects with the signal's reason. */
-  async match(
-    options: Abortable & Pick<WalkOptions, "onFolder"> & { readonly within?: Subtrees },
-  ): Promise<GlobMatches> {
+  async match(options: MatchOptions): Promise<GlobMatches> {
     const { entry, patterns, deps } = this.#context;
     const { mounts } = deps.scans;
     const { volumes } = deps;
@@ -97,7 +99,7 @@ export class GlobMatcher {
       volumes,
       excluded: this.#excluded,
     });
-    this.onListed?.(found.seenFiles);
+    options.onListed?.(found.seenFiles);
     let present = await this.#statAll(found.paths, options);
     const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
     if (targets.length > 0)

@@ -66,7 +66,6 @@ export class NameEvidence {
   constructor(streams: Streams, pattern: GlobMatcher) {
     this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder, { anyDepth: true }).length > 0);
     this.#pattern = pattern;
-    pattern.onListed = (paths) => this.#trackListed(paths);
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
@@ -93,6 +92,27 @@ export class NameEvidence {
       this.#context.timing.nextSearchMs = 0;
       if (file.state === "named") this.#follow(file);
     }
+  }
+
+  /** No event has shown the first logs of a new directory, and a long scan may end after they are deleted. */
+  listed(paths: readonly string[]): void {
+    if (paths.length === 0) return;
+    this.#drain();
+    // A known log may have been moved there.
+    const isKnown = (path: string) => {
+      const stats = this.#statOf(path);
+      return (
+        this.#hasCheckpoint(path) ||
+        (stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0)
+      );
+    };
+    const unknown = this.#newFolders
+      .belowNew(paths)
+      .slice(0, TRACKED_FILES_MAX)
+      .filter((path) => !isKnown(path));
+    this.#log.listed(unknown, (path) =>
+      mayExist(path) ? "named" : mayExist(dirname(path)) ? "moved" : "deleted",
+    );
   }
 
   /** Call this after the scan's last stat, and before it opens a file. */
@@ -154,27 +174,6 @@ export class NameEvidence {
     this.#reportMissedFolders([]);
     this.#reportMissed(
       ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
-    );
-  }
-
-  /** No event has shown the first logs of a new directory, and a long scan may end after they are deleted. */
-  #trackListed(paths: readonly string[]): void {
-    if (paths.length === 0) return;
-    this.#drain();
-    // A known log may have been moved there.
-    const isKnown = (path: string) => {
-      const stats = this.#statOf(path);
-      return (
-        this.#hasCheckpoint(path) ||
-        (stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0)
-      );
-    };
-    const unknown = this.#newFolders
-      .belowNew(paths)
-      .slice(0, TRACKED_FILES_MAX)
-      .filter((path) => !isKnown(path));
-    this.#log.listed(unknown, (path) =>
-      mayExist(path) ? "named" : mayExist(dirname(path)) ? "moved" : "deleted",
     );
   }
 

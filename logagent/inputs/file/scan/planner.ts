@@ -29,7 +29,7 @@ import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { needsSearch } from "./isolated-changes.ts";
-import { GlobMatcher, type GlobMatches } from "./matches.ts";
+import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
 
@@ -62,6 +62,7 @@ export class ScanPlanner {
   /** Is the task wide, and do these folders show every change of its files? */
   trustsFolders = false;
   readonly #sameNames: SameNames;
+  readonly #listeners: Pick<MatchOptions, "onFolder" | "onListed">;
   readonly #context: SourceContext;
   readonly #streams: Streams;
   readonly #coveredSince: CoveredSince;
@@ -76,7 +77,8 @@ export class ScanPlanner {
   /** Watches report every change of the names in `folders`, and the files have no other names. See ADR 16. */
   isWatched = false;
 
-  constructor(streams: Streams) {
+  constructor(streams: Streams, onListed?: MatchOptions["onListed"]) {
+    this.#listeners = { onFolder: streams.watches?.enter, onListed };
     this.#context = streams.context;
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
@@ -166,7 +168,7 @@ export class ScanPlanner {
     const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({
       ...options,
       within,
-      onFolder: streams.watches?.enter,
+      ...this.#listeners,
     });
     if (!isComplete || present.size > PARTIAL_FILES_MAX) return undefined;
     const findings = noFindings();
@@ -205,7 +207,7 @@ export class ScanPlanner {
 
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
-    const found = await this.pattern.match({ ...options, onFolder: this.#streams.watches?.enter });
+    const found = await this.pattern.match({ ...options, ...this.#listeners });
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
     this.#matchedPaths = pathsOf(present);

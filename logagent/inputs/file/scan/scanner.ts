@@ -48,7 +48,7 @@ export class Scanner {
   constructor(streams: Streams) {
     this.#context = streams.context;
     this.#streams = streams;
-    this.planner = new ScanPlanner(streams);
+    this.planner = new ScanPlanner(streams, (paths) => this.evidence.listed(paths));
     this.evidence = new NameEvidence(streams, this.planner.pattern);
   }
 
