@@ -291,7 +291,9 @@ export class NameEvidence {
         fitting.find(({ ownArchive }) => ownArchive === one.path) ?? (isOneToOne ? fitting[0] : undefined);
       const file = sure ?? fitting.findLast(({ state }) => state === "archived") ?? fitting.at(-1);
       if (file !== undefined) this.#log.remove(file);
-      this.#streams.noteArrival(checkpointOf(one), sure?.firstEvent);
+      // A rotated file that was there when a log left the directory is older than that log.
+      const departed = lost.find((other) => this.#log.hasLeft(other, dirname(one.path)));
+      this.#streams.noteArrival(checkpointOf(one), sure?.firstEvent ?? (departed && departed.firstEvent - 1));
     }
   }
 

@@ -450,3 +450,12 @@ test("a repair that does not send the rejected rest of a line leaves its gap ope
       { op: "reject" },
     ],
   }));
+
+test("a log that leaves the watched directories does not mask its earlier copy", () =>
+  assertHolds({
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    inotify: { wakes: "after the poll" },
+    ops: [poll, append, { op: "copytruncate" }, { op: "rename", to: "far/away/moved-56x" }],
+  }));
