@@ -62,7 +62,7 @@ const CHANGES: ReadonlyMap<number, NameChange> = new Map([
 ]);
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
 /** The same on x64 and arm64. */
-const O_CLOEXEC = 0o2000000;
+export const O_CLOEXEC = 0o2000000;
 
 /** `struct inotify_event` without its name. */
 const HEADER_BYTES = 16;

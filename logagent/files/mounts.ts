@@ -5,6 +5,7 @@ import { unlessSystemError } from "../../base/errors.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
 import { realPathOf, statOf } from "./stat.ts";
 
+export const MOUNT_INFO = "/proc/self/mountinfo";
 /** The mount table is reread after this long. */
 export const MOUNTS_AGE_MAX_MS = 1_000;
 /** A path may go through this many links. The kernel has the same limit. */
@@ -128,6 +129,13 @@ export class MountTable {
     return this.#version;
   }
 
+  /** Rereads the table now, and returns its text. */
+  reread(): string {
+    this.#readAtMs = Number.NEGATIVE_INFINITY;
+    this.#refresh();
+    return this.#text;
+  }
+
   /** Whether a directory's mtime and inotify events reflect all changes to its files. The directory must not be refused. */
   showsChangesIn(folder: string): boolean {
     const real = realPathOf(folder);
@@ -193,7 +201,7 @@ export function isNetwork(type: string): boolean {
 
 /** Returns "" if the kernel has no such list. Then no mount is known, and none is refused. */
 function readMountInfo(): string {
-  return unlessSystemError(() => readFileSync("/proc/self/mountinfo", "utf8")) ?? "";
+  return unlessSystemError(() => readFileSync(MOUNT_INFO, "utf8")) ?? "";
 }
 
 /** proc(5): `36 35 98:0 /from /mount/point options … - type source options`. The last mount at a mount point hides earlier ones. */
@@ -208,6 +216,12 @@ function mountsByPoint(text: string): ReadonlyMap<string, Mount> {
     mounts.set(at, { at, type, root: unescaped(root), options: unescaped(options) });
   }
   return mounts;
+}
+
+/** The paths at which two texts of the table differ. */
+export function changedMountPoints(before: string, after: string): readonly string[] {
+  const changed = new Set(before.split("\n")).symmetricDifference(new Set(after.split("\n")));
+  return [...mountsByPoint([...changed].join("\n")).keys()];
 }
 
 /** mountinfo writes space, tab, newline and backslash in octal. */

@@ -24,7 +24,7 @@ export interface Platform extends Pick<TailDeps, "wideFilesMin"> {
   /** Does not connect. Throws as {@link openSink} does. */
   openOutput(options: SinkOptions, deps: SinkDeps): Output;
   newScanQueue(config: Pick<AgentConfig, "networkMounts">): ScanQueue;
-  newScheduler(logger: Logger): TaskScheduler;
+  newScheduler(logger: Logger, mounts: MountTable): TaskScheduler;
   /** Undefined: all rules run on the main thread. */
   newRuleWorkers(): RuleWorkers | undefined;
   /** Called with each config. */
@@ -59,7 +59,7 @@ export const systemPlatform: Platform = {
   },
   newScanQueue: ({ networkMounts }) =>
     new ScanQueue(new MountTable({ clock: systemClock, allowsNetwork: networkMounts })),
-  newScheduler: (logger) => new Scheduler({ clock: systemClock, logger }),
+  newScheduler: (logger, mounts) => new Scheduler({ clock: systemClock, logger, mounts }),
   newRuleWorkers: () =>
     new RuleWorkers({ startWorker: startRuleWorker, startCompilers: () => allowCompilers(true) }),
   scheduleBufferPasses: (buffer) => buffer.start(),

@@ -261,7 +261,7 @@ export function openSupervisor(
     return (entry, sender, start) =>
       loaded.startTask(entry, sender, (sink) => start({ sink: tapped(sink), flush }));
   };
-  const scheduler = platform.newScheduler(logger);
+  const scheduler = platform.newScheduler(logger, scans.mounts);
   return new Supervisor({
     ...openInputs({ ...deps, config, scheduler, descriptors, loadExactlyOnce }),
     select: (entries) => entries.filter((entry) => shipsTo(entry, name)),

@@ -4,7 +4,9 @@ import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
+import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
+import { Subtrees } from "../../../files/subtrees.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
 import { OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
 
@@ -60,6 +62,8 @@ interface Folder {
 export interface WatcherOptions {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The table that the targets' scans use. Without it, only a full scan notices a mount. */
+  readonly mounts?: MountTable;
   /** These replace the limits in tests. */
   readonly watchedFilesMax?: number;
   readonly watchedFoldersMax?: number;
@@ -72,6 +76,7 @@ export class Watcher {
   readonly files: FileWatches;
   readonly #options: WatcherOptions;
   #inotify: Inotify | undefined;
+  #mountEvents: Disposable | undefined;
   readonly #folders = new Map<string, Folder>();
   readonly #ofTarget = new Map<HintTarget, Set<string>>();
   /** The targets whose directories did not fit into the shared limit. */
@@ -98,7 +103,7 @@ export class Watcher {
 
   /** Never rejects: without inotify, nothing gets a watch, and all tasks are polled. */
   async open(): Promise<void> {
-    const { clock, logger } = this.#options;
+    const { clock, logger, mounts } = this.#options;
     try {
       this.#inotify ??= await (this.#options.openInotify ?? openInotify)();
       this.#inotify.listen(this.#onReadable);
@@ -107,6 +112,15 @@ export class Watcher {
       if (this.#reopenAtMs === undefined)
         logger.warn({ reason: errorMessage(error) }, "cannot use inotify, falling back to polling");
       this.#reopenAtMs = clock.monotonicMs() + REOPEN_MS;
+    }
+    if (this.#inotify === undefined || mounts === undefined) return;
+    try {
+      this.#mountEvents ??= await watchMounts({ mounts, clock }, (points) => this.#remounted(points));
+    } catch (error) {
+      logger.warn(
+        { reason: errorMessage(error) },
+        "cannot watch the mount table, only full scans notice a mount",
+      );
     }
   }
 
@@ -119,6 +133,8 @@ export class Watcher {
     this.#endFileWatches();
     this.#inotify?.close();
     this.#inotify = undefined;
+    this.#mountEvents?.[Symbol.dispose]();
+    this.#mountEvents = undefined;
   }
 
   /** Sends the hints for everything that has happened until now. */
@@ -272,6 +288,16 @@ export class Watcher {
     this.#inotify?.listen(undefined);
     void clock.sleep(FLOOD.pauseMs).then(() => this.#inotify?.listen(this.#onReadable));
   };
+
+  /** A watch stays on its inode, so a mount or an unmount takes it from its path. A mount point may also be a log. */
+  #remounted(points: readonly string[]): void {
+    this.drain();
+    const below = new Subtrees(points);
+    const parents = new Set(points.map(dirname));
+    for (const folder of this.#folders.values())
+      if (below.has(folder.path)) this.#leftPath(folder);
+      else if (parents.has(folder.path)) notify(folder, { kind: "names", path: folder.path });
+  }
 
   #handle(event: InotifyEvent): void {
     if (event.kind === "overflow") {

@@ -1,0 +1,85 @@
+// inotify has no event for a mount, and a watch stays on the directory that the mount hides.
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
+import { TailTask } from "../../../logagent/inputs/file/input.ts";
+import { inNamespace } from "../../support/namespace.ts";
+import { SourceFixture } from "../../support/source-fixture.ts";
+
+/** The agent's clock advances too little for a periodic scan of a watched entry. */
+async function start(t: TestContext, before: string) {
+  const fixture = await SourceFixture.open();
+  const exec = (command: string) => execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
+  const { mounts } = fixture.scans;
+  exec(`mount -t tmpfs none .`);
+  exec(before);
+  const watcher = new Watcher({ clock: fixture.clock, logger: fixture.logger, mounts });
+  await watcher.open();
+  t.mock.method(fixture.clock, "wallMs", Date.now);
+  const ignore = () => undefined;
+  const entry = fixture.entry({ path: fixture.path("a/b/*.log") });
+  const task = new TailTask(entry, fixture.deps, {
+    watcher,
+    add: ignore,
+    remove: ignore,
+    requestTick: ignore,
+  });
+  t.after(async () => {
+    await task.stop({ drain: false, signal: t.signal });
+    watcher.close();
+    exec(`umount --lazy ${fixture.path("")}`);
+    await fixture[Symbol.asyncDispose]();
+  });
+  async function run(command: string): Promise<void> {
+    exec(command);
+    for (let poll = 0; poll < 5; poll += 1) {
+      fixture.clock.advance(250);
+      await setTimeout(5);
+      watcher.drain();
+      await task.tick();
+      await task.source.idle();
+    }
+  }
+  await run(":");
+  assert.ok(task.source.isWatched);
+  return { run, fixture, task };
+}
+
+inNamespace(import.meta.filename, () => {
+  const cases: Record<string, readonly [before: string, ...changes: string[]]> = {
+    "a mount on its directory": ["mkdir -p a/b", "mount -t tmpfs none a/b"],
+    "a mount above its directory": ["mkdir -p a/b c/b", "mount --bind c a"],
+    "two mounts": ["mkdir -p a/b", "mount -t tmpfs none a/b", "mount -t tmpfs none a/b"],
+    "an unmount that leaves the file system mounted elsewhere": [
+      "mkdir -p a/b c; mount --bind c a/b",
+      "umount a/b",
+    ],
+  };
+  for (const [name, [before, ...changes]] of Object.entries(cases))
+    test(`a short-lived log is shipped after ${name}`, async (t) => {
+      const { run, fixture } = await start(t, before);
+      for (const change of changes) await run(change);
+      await run("echo 1 > a/b/job.log");
+      await run("rm a/b/job.log");
+      assert.deepEqual([fixture.sink.lines(), fixture.checkpoints.newestLosses], [["1"], []]);
+    });
+
+  test("a file that is mounted on a log is shipped, and its entry is polled", async (t) => {
+    const { run, fixture, task } = await start(t, "mkdir -p a/b c; : > a/b/app.log; echo 1 > c/other");
+    await run("mount --bind c/other a/b/app.log");
+    await run(":");
+    await run(":");
+    assert.deepEqual([fixture.sink.lines(), task.source.isWatched], [["1"], false]);
+  });
+
+  test("an unrelated mount starts no scan", async (t) => {
+    const { run, task } = await start(t, "mkdir -p a/b c");
+    await run(":");
+    const { timing } = task.source.streams.context;
+    const { scans } = timing;
+    await run("mount -t tmpfs none c");
+    assert.equal(timing.scans, scans);
+  });
+});
