@@ -327,3 +327,45 @@ suite("TailSource with fewer descriptors than files", () => {
     await fixture.stop(running);
   });
 });
+
+suite("a small entry beside a large one, with 64 descriptors", () => {
+  async function start(files: number) {
+    const fixture = await SourceFixture.open({ openFilesMax: 64 });
+    for (let at = 0; at < files; at += 1) writeFileSync(fixture.path(`${at}.log`), `${at}\n`);
+    const sources = ["*.log", "*.job"].map((glob) => fixture.start({ path: fixture.path(glob) }));
+    async function run(steps: number): Promise<void> {
+      for (let step = 0; step < steps; step += 1) {
+        for (const running of sources) await fixture.step(running, 125);
+        assert.ok(openLogs(fixture).length <= 64);
+      }
+    }
+    async function dispose(): Promise<void> {
+      for (const running of sources) await fixture.stop(running);
+      await fixture[Symbol.asyncDispose]();
+    }
+    return { fixture, run, [Symbol.asyncDispose]: dispose };
+  }
+
+  test("opens a new log at its next scan, and keeps it open while the large one takes turns", async () => {
+    await using agent = await start(1_000);
+    const { fixture, run } = agent;
+    await run(1);
+    writeFileSync(fixture.path("a.job"), "first\n");
+    await run(5);
+    assert.ok(isOpen(fixture, "a.job"));
+    await run(12);
+    appendFileSync(fixture.path("a.job"), "last\n");
+    unlinkSync(fixture.path("a.job"));
+    await run(120);
+    const lines = fixture.sink.lines();
+    assert.deepEqual([lines.length, lines.includes("last"), losses(fixture)], [1_002, true, []]);
+    const warning = fixture.logged.find(({ msg }) => msg.startsWith("open file limit reached"));
+    assert.equal(warning?.entry, fixture.path("*.log"));
+  });
+
+  test("leaves all descriptors to the large one if its files fit", async () => {
+    await using agent = await start(64);
+    await agent.run(8);
+    assert.deepEqual([openLogs(agent.fixture).length, agent.fixture.registry.descriptors.waiting], [64, 0]);
+  });
+});

@@ -167,6 +167,10 @@ export class PathOwners {
     return this.#order.keys();
   }
 
+  get entryCount(): number {
+    return this.#order.size;
+  }
+
   /** The `path` of each entry whose `rotated` glob matches a file. */
   rotatingTo(path: string): readonly string[] {
     return this.#withRotated.filter(({ rotated }) => matchesAny(rotated, path)).map((owner) => owner.path);

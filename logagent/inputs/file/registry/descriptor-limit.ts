@@ -12,6 +12,8 @@ export const ASKED_AGAIN_MS = 30_000;
 export const EXHAUSTED_MS = 10_000;
 /** This fraction of the open files is then closed, to leave descriptors for sockets, checkpoints and directories. */
 const SPARE_FRACTION = 0.1;
+/** This fraction of the limit is set aside for small tasks while files take turns. Their short-lived logs can't wait behind thousands. */
+const SET_ASIDE_FRACTION = 1 / 16;
 
 /** The cost of closing an open file. Times are monotonic milliseconds. */
 export type CloseCost =
@@ -48,7 +50,10 @@ interface Waiter {
 export class DescriptorLimit {
   /** The configured limit. */
   readonly limitMax: number;
+  readonly #isShared: () => boolean;
   readonly #open = new Set<DescriptorHolder>();
+  /** The open files that use the descriptors of small tasks. They take no turns. */
+  readonly #exempt = new Set<DescriptorHolder>();
   /** By file key, in order of arrival. */
   readonly #queue = new Map<string, Waiter>();
   #limit: number;
@@ -59,7 +64,9 @@ export class DescriptorLimit {
   #areAllServed = true;
   #hasWarned = false;
 
-  constructor(limit: number) {
+  /** Nothing is set aside unless `isShared` says that there are several tasks. */
+  constructor(limit: number, isShared: () => boolean = () => false) {
+    this.#isShared = isShared;
     this.limitMax = limit;
     this.#limit = limit;
   }
@@ -73,9 +80,9 @@ export class DescriptorLimit {
     return this.#open.size;
   }
 
-  /** Descriptors that are neither in use nor reserved. */
+  /** Descriptors that are not in use, granted or set aside. */
   get free(): number {
-    return this.#limit - this.#open.size - this.#granted;
+    return this.#limit - this.#open.size - this.#granted - this.#keptFree;
   }
 
   get waiting(): number {
@@ -85,6 +92,12 @@ export class DescriptorLimit {
   /** Whether this many files can be opened without waiting. */
   hasRoomFor(files: number): boolean {
     return this.#open.size + files <= this.#limit && this.#queue.size === 0;
+  }
+
+  /** Whether a file may be opened without a turn. Its task has `streams`, and is about to open `wanted` of them. */
+  admits({ streams, wanted }: Readonly<Record<"streams" | "wanted", number>>): boolean {
+    if (this.#mayExempt(streams)) return this.#open.size + this.#granted < this.#limit;
+    return this.hasRoomFor(Math.min(Math.max(1, wanted), this.#unusedAside + 1));
   }
 
   /** Returns true only once: the first time that files have to wait. */
@@ -116,9 +129,15 @@ export class DescriptorLimit {
     this.#open.add(file);
   }
 
+  /** Exempts an open file from turns, if its task with this many streams is small. */
+  exemptIfSmall(file: DescriptorHolder, streams: number): void {
+    if (this.#mayExempt(streams)) this.#exempt.add(file);
+  }
+
   /** Call this when a file was closed. */
   delete(file: DescriptorHolder): void {
     this.#open.delete(file);
+    this.#exempt.delete(file);
   }
 
   /** Call this on EMFILE or ENFILE. It lowers the limit below the number of open files. */
@@ -138,13 +157,16 @@ export class DescriptorLimit {
     }
     if (this.#queue.size === 0 && this.#open.size <= this.#limit) return;
     this.#revokeStaleGrants(nowMs);
-    let count = this.#open.size - this.#limit;
+    if (this.#exempt.size > this.#aside) this.#exempt.clear();
+    let count = this.#open.size + this.#keptFree - this.#limit;
     for (const waiter of this.#queue.values()) if (isAsking(waiter, nowMs)) count += 1;
     // A file that was told to close no longer counts if it takes too long.
     for (const { givesWaySinceMs } of this.#open) {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
-    const staying = [...this.#open].filter((file) => file.givesWaySinceMs === undefined);
+    const staying = [...this.#open].filter(
+      (file) => file.givesWaySinceMs === undefined && !this.#exempt.has(file),
+    );
     const turnMs = Math.max(TURN_MS, this.#open.size * TURN_PER_FILE_MS);
     let others = 0;
     for (const file of filesToClose(staying, { count, nowMs, turnMs })) {
@@ -152,6 +174,23 @@ export class DescriptorLimit {
       if (others > LEAVING_AT_ONCE_MAX) return;
       file.givesWaySinceMs = nowMs;
     }
+  }
+
+  get #aside(): number {
+    return this.#isShared() ? Math.floor(this.#limit * SET_ASIDE_FRACTION) : 0;
+  }
+
+  get #unusedAside(): number {
+    return Math.max(0, this.#aside - this.#exempt.size);
+  }
+
+  /** While all files fit, any task may use all descriptors. */
+  get #keptFree(): number {
+    return this.#queue.size === 0 ? 0 : this.#unusedAside;
+  }
+
+  #mayExempt(streams: number): boolean {
+    return streams <= this.#aside && this.#unusedAside > 0;
   }
 
   #grant(waiters: Iterable<Waiter>, nowMs: number): void {

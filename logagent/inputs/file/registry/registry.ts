@@ -65,7 +65,7 @@ export class FileRegistry {
   constructor(options: FileRegistryOptions) {
     this.#options = options;
     this.startedAtMs = options.clock.wallMs();
-    this.descriptors = new DescriptorLimit(options.openFilesMax);
+    this.descriptors = new DescriptorLimit(options.openFilesMax, () => options.owners.entryCount > 1);
     this.deleted = new DeletedFiles({ bytesMax: options.deletedBytesMax, logger: options.logger });
     this.buffer = new DiskBuffer({ ...options, ...options.buffer });
     this.lateWrites = new LateWrites(options);

@@ -39,6 +39,8 @@ export class Scanner {
   /** The number of consecutive scans that raced with a change, by path. */
   #racedScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
+  /** The files that the current plan has yet to open. */
+  #opensLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
   readonly #deferred = new Set<Step>();
   #isMarked = false;
@@ -140,6 +142,7 @@ export class Scanner {
     const { clock, registry } = deps;
     const slice = new TimeSlice(clock);
     this.#visitsLeft = VISITS_MAX;
+    this.#opensLeft = steps.filter(({ action }) => action === "open").length;
     for (const step of steps) {
       if (slice.isOver) await slice.yieldTurn(options);
       // An earlier step may have found this stream in another file.
@@ -153,6 +156,7 @@ export class Scanner {
       if (isPostponed && checkpoint === undefined) continue;
       const startedAtMs = clock.monotonicMs();
       const result = await this.#carryOut(step, { ...options, isRaced, isPostponed });
+      if (step.action === "open") this.#opensLeft -= 1;
       const { stream, state } = result;
       if (state === "reading" || (checkpoint === undefined && state === "queued"))
         timing.excludeFromPause(clock.monotonicMs() - startedAtMs);
@@ -161,7 +165,7 @@ export class Scanner {
       if (state === "queued" && !isRaced && this.#streams.isWide && stream.path.streams.length === 1)
         this.#deferred.add({ ...step, stream });
     }
-    if (registry.descriptors.takeFirstWait())
+    if (steps.some(({ stream }) => stream.lacks === "descriptor") && registry.descriptors.takeFirstWait())
       logger.warn(
         { limit: registry.descriptors.limit },
         "open file limit reached, reading files in turns (logged once)",
@@ -257,8 +261,9 @@ export class Scanner {
     const mayResume = !stream.isInFlight || (mayVanish && descriptors.hasRoomFor(1));
     const isNext = mayResume && stream.path.mayOpen(stream);
     if (!isNext) descriptors.withdraw(stream.key);
+    const demand = { streams: this.#streams.size, wanted: this.#opensLeft };
     const hasTurn =
-      isNext && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
+      isNext && (descriptors.admits(demand) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
     stream.lacks = isNext && !hasTurn ? "descriptor" : undefined;
     return hasTurn;
   }

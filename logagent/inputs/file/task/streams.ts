@@ -79,6 +79,10 @@ export class Streams {
     return this.#all.values();
   }
 
+  get size(): number {
+    return this.#all.size;
+  }
+
   get files(): ReadonlyMap<Stream, OpenFile> {
     return this.#files;
   }
@@ -311,6 +315,7 @@ export class Streams {
     this.#changes += 1;
     this.series.add(file, topicOfFile(entry, file.checkpoint.path));
     deps.registry.add(file, this.context);
+    deps.registry.descriptors.exemptIfSmall(file, this.size);
     file.schedule = this.polls;
     // Other files may be waiting for its descriptor.
     file.pollAt(deps.registry.descriptors.hasRoomFor(1) ? this.context.pacing.opened(file, nowMs) : 0);

@@ -63,6 +63,19 @@ suite("filesToClose()", () => {
 });
 
 suite("DescriptorLimit", () => {
+  test("spares the files of small tasks, unless the kernel runs out of descriptors", () => {
+    const limit = new DescriptorLimit(32, () => true);
+    const files = Array.from({ length: 30 }, (_, at) => new Held(`f${at}`, { kind: "idle", sinceMs: at }));
+    holdAll(limit, files);
+    for (const file of files) limit.exemptIfSmall(file, 1);
+    for (const key of ["a", "b", "c"]) limit.mayOpen(key, 0);
+    limit.makeRoom(0);
+    assert.deepEqual(leaving(files), ["f2"]);
+    limit.exhausted(ROOM_INTERVAL_MS);
+    limit.makeRoom(ROOM_INTERVAL_MS);
+    assert.ok(leaving(files).includes("f0"));
+  });
+
   test("lets files open up to the limit, and queues the others in order of request", () => {
     const openFiles = new DescriptorLimit(2);
     const [a, b] = [new Held("a", { kind: "idle", sinceMs: 5 }), new Held("b", { kind: "idle", sinceMs: 0 })];
