@@ -782,6 +782,31 @@ suite("an unopened log that leaves the watched directories and comes back is no 
     });
 });
 
+test("the copy of its successor does not stand for a log that has left the watched directories", async (t) => {
+  const agent = await start(t, { entries: [{ path: "app/*.log" }], before: "mkdir app work" });
+  const steps = [
+    "echo 1 > a.log",
+    "mv a.log ../work/",
+    "echo 2 > a.log",
+    "gzip < a.log > a.log.1.gz",
+    ": > a.log",
+  ];
+  await agent.run(["cd app", ...steps].join("; sleep 0.03; "), { polls: 30 });
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["2"], ["app/a.log"]]);
+});
+
+suite("a new directory is searched at once if its only log is rotated before the first scan", () => {
+  for (const path of ["**/*.log", "*/*/a.log", "*/*/*.log"])
+    for (const rotate of ["gzip a.log", "mv a.log a.log.1"])
+      test(`${rotate}, with ${path}`, async (t) => {
+        const agent = await start(t, { entries: [{ path }], before: "mkdir -p p/i; : > p/i/a.log" });
+        const job = ["mkdir p/j", "cd p/j", "echo 1 > a.log", rotate];
+        await agent.run([":", ...job].join("; sleep 0.03; "), { polls: 3 });
+        await agent.run("rm -r p/j", { polls: 20 });
+        assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], []]);
+      });
+});
+
 test("an entry is watched although one site has no log directory yet", async (t) => {
   const agent = await start(t, { entries: [{ path: "*/logs/*.log" }], before: "mkdir -p shop/logs blog" });
   assert.ok(agent.tasks[0]!.source.isWatched);

@@ -2,7 +2,13 @@
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
 import { dirname } from "node:path";
-import { FOLDER_DATE, isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import {
+  FOLDER_DATE,
+  isCompressedName,
+  isNamedAfter,
+  unambiguousActivePaths,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { fileKeyOf } from "../../../files/times.ts";
 import type { Findings, ScanResult } from "../rotation/findings.ts";
@@ -31,6 +37,21 @@ export async function needsSearch(
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
   for (const result of found) if (!(await isIsolatedNewFile(result, findings, streams))) return true;
   for (const stream of missing) if (!(await isIsolatedDeletion(stream, findings, streams))) return true;
+  return false;
+}
+
+/** Whether one of these new directories may have a log that was rotated before a scan entered it. */
+export async function mayHaveRotatedFiles(
+  newFolders: readonly string[],
+  { context }: Streams,
+): Promise<boolean> {
+  if (newFolders.length > CHANGES_MAX) return true;
+  const isRotated = ({ path }: { readonly path: string }) =>
+    [uncompressedPath(path), ...unambiguousActivePaths(path)].some(
+      (log) => log !== path && context.matches(log),
+    );
+  for (const folder of newFolders)
+    if ((await context.deps.scans.folders.list(folder)).files.values().some(isRotated)) return true;
   return false;
 }
 

@@ -81,6 +81,12 @@ export class GlobMatcher {
     return this.#globs.flatMap((glob) => patternIn(glob, folder, options) ?? []);
   }
 
+  /** Whether a log may be in this directory itself, and not only below it. */
+  mayHaveLogsIn(folder: string): boolean {
+    const isDirect = (pattern: string) => /^(?:\/\*\*)?\/[^/]+$/.test(pattern.slice(folder.length));
+    return this.logsIn(folder, { anyDepth: true }).some(isDirect);
+  }
+
   matches(path: string): boolean {
     return matchesAny(this.#globs, path);
   }

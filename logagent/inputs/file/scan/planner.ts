@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { foldersStamp } from "../../../files/stat.ts";
@@ -28,7 +29,7 @@ import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
-import { needsSearch } from "./isolated-changes.ts";
+import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
@@ -165,12 +166,8 @@ export class ScanPlanner {
     const otherNames = outside.length + (this.isLarge ? this.folders.length : 0);
     if (inside.length > Math.min(otherNames, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
-    const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({
-      ...options,
-      within,
-      ...this.#listeners,
-    });
-    if (!isComplete || present.size > PARTIAL_FILES_MAX) return undefined;
+    const { present, folders, isComplete, hasNoLinks } = await this.#match({ ...options, within });
+    if (!isComplete || present.size > PARTIAL_FILES_MAX || this.#isSearchDue) return undefined;
     const findings = noFindings();
     for (const [key, file] of present) {
       const result = scanResultOf(key, file, streams);
@@ -205,9 +202,21 @@ export class ScanPlanner {
     return plan(closed, { entry, monotonicMs: deps.clock.monotonicMs(), wallMs: deps.clock.wallMs() });
   }
 
+  /** A new directory may be gone before the periodic search. If it has a log, `needsSearch` looks at that log's neighbors. */
+  async #match(options: Pick<MatchOptions, "signal" | "within">): Promise<GlobMatches> {
+    const found = await this.pattern.match({ ...options, ...this.#listeners });
+    if (this.#isSearchDue) return found;
+    const added = new Set(found.folders).difference(new Set(this.folders));
+    if (added.size === 0) return found;
+    for (const path of pathsOf(found.present)) added.delete(dirname(path));
+    const withoutLogs = [...added].filter((folder) => this.pattern.mayHaveLogsIn(folder));
+    if (await mayHaveRotatedFiles(withoutLogs, this.#streams)) this.#context.timing.nextSearchMs = 0;
+    return found;
+  }
+
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
-    const found = await this.pattern.match({ ...options, ...this.#listeners });
+    const found = await this.#match(options);
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
     this.#matchedPaths = pathsOf(present);
