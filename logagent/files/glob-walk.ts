@@ -215,7 +215,7 @@ class Walk {
       this.paths.add(path);
       this.#enter(dirname(path));
     }
-    this.isListed &&= isNoLink(this.#typeAt(path));
+    this.isListed &&= isNoLink(typeAt(path, refusal));
   }
 
   #enter(folder: string): void {
@@ -269,17 +269,12 @@ class Walk {
       // A missing directory is left out of `folders`: it can't be watched, and its parent shows when it appears.
       const isFolder =
         entry === undefined
-          ? this.#typeAt(path) !== "missing"
+          ? typeAt(path, this.#mounts.refusalBehind(path)) !== "missing"
           : entry.isDirectory() || this.#isLinkToFolder(entry, path);
       return isFolder ? this.#descend(path, glob, at + 1) : undefined;
     }
     if (entry?.isDirectory() !== true) this.#add(path, entry);
     return undefined;
-  }
-
-  #typeAt(path: string): NameType {
-    if (this.#mounts.refusalBehind(path) !== undefined) return "unknown";
-    return unlessSystemError(() => typeOf(lstatSync(path, { throwIfNoEntry: false }))) ?? "unknown";
   }
 
   async #yieldTurn(): Promise<void> {
@@ -294,7 +289,7 @@ class Walk {
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
-    const type = entry === undefined ? this.#typeAt(path) : typeOf(entry);
+    const type = entry === undefined ? typeAt(path, refusal) : typeOf(entry);
     this.isListed &&= isNoLink(type);
     if (refusal !== undefined) this.#refuse(path, refusal);
     else if (this.paths.size >= this.#filesMax) this.#full();
@@ -429,6 +424,12 @@ class Walk {
     // A symlink loop or an inaccessible directory matches nothing.
     return unlessSystemError(() => statSync(path, { throwIfNoEntry: false }))?.isDirectory() ?? false;
   }
+}
+
+/** A refused path is not touched. */
+function typeAt(path: string, refusal: MountRefusal | undefined): NameType {
+  if (refusal !== undefined) return "unknown";
+  return unlessSystemError(() => typeOf(lstatSync(path, { throwIfNoEntry: false }))) ?? "unknown";
 }
 
 function typeOf(entry: Omit<Entry, "name"> | undefined): NameType {

@@ -100,11 +100,9 @@ export class NameEvidence {
     this.#drain();
     // A known log may have been moved there.
     const isKnown = (path: string) => {
+      if (this.#hasCheckpoint(path)) return true;
       const stats = this.#statOf(path);
-      return (
-        this.#hasCheckpoint(path) ||
-        (stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0)
-      );
+      return stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0;
     };
     const unknown = this.#newFolders
       .belowNew(paths)
