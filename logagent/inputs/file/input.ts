@@ -221,7 +221,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
       if (!options.signal.aborted) throw error;
       logger.warn("task stopped before everything was acknowledged; unacknowledged lines will be resent");
     }
-    if (options.drain && deps.held !== undefined) holdForNextTask(deps.held, this.source.streams);
+    if (deps.held !== undefined) holdForNextTask(deps.held, this.source.streams);
     this.source.close();
     this.#leave?.();
     await deps.checkpoints.persisted();

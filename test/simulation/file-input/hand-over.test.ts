@@ -151,3 +151,15 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       for (let seed = 1; seed <= SEEDS; seed += 1) await assertHolds(handOverScenarioOf(seed, delivery));
     });
   });
+
+suite("an exactly-once entry keeps a log that is deleted just as it gets a session", () => {
+  const [down, up] = [{ op: "brokers down" }, { op: "brokers up" }] as const;
+  const cases: Record<string, readonly Operation[]> = {
+    "after it has lost one": [{ op: "lose session" }, append],
+    "after a start without Kafka": [down, stop, start, poll, poll, append, poll, up],
+  };
+  for (const [name, ops] of Object.entries(cases))
+    test(name, async () => {
+      await assertNothingLost({ delivery: "exactly-once", ops: [...shipped, ...settle, ...ops, remove] });
+    });
+});

@@ -129,6 +129,13 @@ export class DescriptorLimit {
     this.#open.add(file);
   }
 
+  /** Counts a descriptor that can't give way, until the result is disposed. */
+  claim(key: string): Disposable {
+    const holder = { key, closeCost: { kind: "bound" }, givesWaySinceMs: undefined } as const;
+    this.add(holder);
+    return { [Symbol.dispose]: () => this.delete(holder) };
+  }
+
   /** Exempts an open file from turns, if its task with this many streams is small. */
   exemptIfSmall(file: DescriptorHolder, streams: number): void {
     if (this.#mayExempt(streams)) this.#exempt.add(file);

@@ -16,6 +16,8 @@ export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
   readonly owner: Pick<Checkpoint, "entry" | "topic">;
   /** It has had a checkpoint. If it has none any more, it is finished. */
   wasKnown: boolean;
+  /** A task's file counts against the open file limit, and is released before its pod's volume is unmounted. */
+  readonly claims?: Disposable;
 }
 
 type Checkpoints = Pick<CheckpointStore, "get" | "find" | "ofPath">;
@@ -65,6 +67,7 @@ export class HeldFiles implements Disposable {
   /** The caller now owns the descriptor. */
   take(file: HeldFile): void {
     this.#files.delete(fileKeyOf(file.stats));
+    file.claims?.[Symbol.dispose]();
   }
 
   release(file: HeldFile): void {

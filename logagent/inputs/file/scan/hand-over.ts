@@ -74,20 +74,26 @@ export function abandonHeldFiles(
 /** Call this before a task closes its files. A file may be deleted before the next task has opened it. */
 export function holdForNextTask(held: HeldFiles, { context, files }: Streams): void {
   const { owners, registry, volumes, stopGoal } = context.deps;
-  if (volumes !== undefined || stopGoal?.() !== undefined) return;
+  if (stopGoal?.() !== undefined) return;
   const wanted = [...files.values()]
-    .filter((file) => !file.isNameless && !held.has(file.checkpoint) && owners.selects(file.stream.logPath))
+    .filter((file) => !file.isNameless && file.eviction === undefined)
+    .filter((file) => !held.has(file.checkpoint) && owners.selects(file.stream.logPath))
     .sort((a, b) => b.mtimeMs - a.mtimeMs);
-  for (const { fd, stream } of wanted.slice(0, Math.max(0, registry.descriptors.free - held.size)))
-    unlessSystemError(() =>
-      held.add({
+  const { descriptors } = registry;
+  for (const { fd, key, stream } of wanted.slice(0, Math.max(0, descriptors.free - held.size)))
+    unlessSystemError(() => {
+      const file = {
         stats: statOpenFile(fd),
         fd: openSync(`/proc/self/fd/${fd}`, "r"),
         logPath: stream.logPath,
         owner: context.ownerFor({ path: stream.logPath }),
         wasKnown: true,
-      }),
-    );
+        claims: new DisposableStack(),
+      };
+      file.claims.use(descriptors.claim(`held ${key}`));
+      file.claims.use(volumes?.hold(file.logPath, () => held.release(file)));
+      held.add(file);
+    });
 }
 
 function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {

@@ -1,12 +1,12 @@
 import { closeSync } from "node:fs";
 import { openAgain } from "../../../files/open.ts";
 import type { NamedFile } from "../../../files/times.ts";
-import type { DescriptorHolder } from "../registry/descriptor-limit.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "./context.ts";
 
-interface Held extends DescriptorHolder, NamedFile {
+interface Held extends NamedFile {
   readonly fd: number;
+  readonly claim: Disposable;
 }
 
 /** Keeps open the archives that wait to be decompressed. During an outage, rotation would delete them before their turn. */
@@ -32,17 +32,14 @@ export class HeldArchives {
     const opened = openAgain({ ...archive, logPath: stream.logPath }, openLimits);
     if (opened.kind !== "open") return;
     const { fd, stats } = opened;
-    const holder = { key: stream.key, closeCost: { kind: "bound" }, givesWaySinceMs: undefined } as const;
-    const held = { ...holder, fd, stats, path: `/proc/self/fd/${fd}` };
-    this.#held.set(stream, held);
-    descriptors.add(held);
+    this.#held.set(stream, { fd, stats, path: `/proc/self/fd/${fd}`, claim: descriptors.claim(stream.key) });
   }
 
   release(stream: Stream): void {
     const held = this.#held.get(stream);
     if (held === undefined) return;
     this.#held.delete(stream);
-    this.#context.deps.registry.descriptors.delete(held);
+    held.claim[Symbol.dispose]();
     closeSync(held.fd);
   }
 }
