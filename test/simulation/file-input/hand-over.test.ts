@@ -155,11 +155,19 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
 suite("an exactly-once entry keeps a log that is deleted just as it gets a session", () => {
   const [down, up] = [{ op: "brokers down" }, { op: "brokers up" }] as const;
   const cases: Record<string, readonly Operation[]> = {
-    "after it has lost one": [{ op: "lose session" }, append],
-    "after a start without Kafka": [down, stop, start, poll, poll, append, poll, up],
+    "after it has lost one": [{ op: "lose session" }, append, remove],
+    "after a start without Kafka": [down, stop, start, poll, poll, append, poll, up, remove],
+    "after a start without its data directory": [
+      { ...append, log: "b.log" },
+      down,
+      { op: "lose data" },
+      poll,
+      up,
+      { ...remove, log: "b.log" },
+    ],
   };
   for (const [name, ops] of Object.entries(cases))
     test(name, async () => {
-      await assertNothingLost({ delivery: "exactly-once", ops: [...shipped, ...settle, ...ops, remove] });
+      await assertNothingLost({ delivery: "exactly-once", ops: [...shipped, ...settle, ...ops] });
     });
 });

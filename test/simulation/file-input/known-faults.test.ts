@@ -636,28 +636,6 @@ suite("not yet true: every file gets its turn", () => {
   );
 });
 
-suite("not yet true: a file that was seen during an outage is shipped or reported", () => {
-  knownFault(
-    "if the data directory was lost, and it is deleted between the merge and the next scan",
-    "seen bytes are shipped or in a loss record",
-    "The merge forgets a provisional checkpoint whose file is at its path. It could keep the file open until that scan.",
-    {
-      delivery: "exactly-once",
-      ops: [
-        { ...append, log: "b.log" },
-        poll,
-        ackAll,
-        append,
-        { op: "brokers down" },
-        { op: "lose data" },
-        poll,
-        { op: "brokers up" },
-        { op: "delete" },
-      ],
-    },
-  );
-});
-
 suite("not yet true: no line arrives behind the watermark", () => {
   knownFault(
     "if its log was rotated in the kernel tick before its entry's first scan",

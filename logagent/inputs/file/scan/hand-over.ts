@@ -80,14 +80,15 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
     .filter((file) => !held.has(file.checkpoint) && owners.selects(file.stream.logPath))
     .sort((a, b) => b.mtimeMs - a.mtimeMs);
   const { descriptors } = registry;
-  for (const { fd, key, stream } of wanted.slice(0, Math.max(0, descriptors.free - held.size)))
+  for (const { fd, key, stream, checkpoint } of wanted.slice(0, Math.max(0, descriptors.free - held.size)))
     unlessSystemError(() => {
       const file = {
         stats: statOpenFile(fd),
         fd: openSync(`/proc/self/fd/${fd}`, "r"),
         logPath: stream.logPath,
         owner: context.ownerFor({ path: stream.logPath }),
-        wasKnown: true,
+        // The merge may discard an offline task's checkpoint, and leave the file to the next scan of its path.
+        wasKnown: checkpoint.mirrored?.offline === undefined || !stream.isActive,
         claims: new DisposableStack(),
       };
       file.claims.use(descriptors.claim(`held ${key}`));
