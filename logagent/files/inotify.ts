@@ -1,6 +1,7 @@
 // inotify(7), called through libc. Node's `fs.watch` has no event mask, no rename cookie and no overflow event.
 import { constants as fsConstants } from "node:fs";
 import { constants } from "node:os";
+import { O_CLOEXEC } from "./open.ts";
 
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
@@ -61,8 +62,6 @@ const CHANGES: ReadonlyMap<number, NameChange> = new Map([
   [IN.MOVED_TO, "moved-to"],
 ]);
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
-/** The same on x64 and arm64. */
-export const O_CLOEXEC = 0o2000000;
 
 /** `struct inotify_event` without its name. */
 const HEADER_BYTES = 16;

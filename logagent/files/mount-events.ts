@@ -1,8 +1,8 @@
 // inotify has no event for a mount. The kernel wakes those who poll the mount table instead: see proc_pid_mounts(5).
 import { closeSync, openSync } from "node:fs";
 import type { Clock } from "../../base/async/clock.ts";
-import { O_CLOEXEC } from "./inotify.ts";
 import { changedMountPoints, MOUNT_INFO, type MountTable } from "./mounts.ts";
+import { O_CLOEXEC } from "./open.ts";
 
 /** A Kubernetes node has many mounts, and changes several for each pod. So the table is reread at most this often. */
 const PAUSE_MS = 100;

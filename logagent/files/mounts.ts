@@ -185,7 +185,8 @@ export class MountTable {
     if (nowMs - this.#readAtMs < MOUNTS_AGE_MAX_MS) return;
     this.#readAtMs = nowMs;
     const text = this.#read();
-    if (text === this.#text) return;
+    // A failed read, as without a free descriptor, must not end the refusals.
+    if (text === this.#text || text === "") return;
     this.#text = text;
     this.#mounts = mountsByPoint(text);
     this.#parents = new Set(this.#mounts.keys().map(dirname));

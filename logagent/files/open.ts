@@ -13,6 +13,7 @@ const DELETED = / \(deleted\)$/;
 const READ = constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY;
 /** Resolves a path to a descriptor, without opening the file. Node has no constant for it. */
 export const O_PATH = 0o10000000;
+export const O_CLOEXEC = 0o2000000;
 
 export interface OpenedFile {
   readonly fd: number;

@@ -6,6 +6,7 @@ import { setTimeout } from "node:timers/promises";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { inNamespace } from "../../support/namespace.ts";
+import { until } from "../../support/process.ts";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
 /** The agent's clock advances too little for a periodic scan of a watched entry. */
@@ -44,7 +45,7 @@ async function start(t: TestContext, before: string) {
   }
   await run(":");
   assert.ok(task.source.isWatched);
-  return { run, fixture, task };
+  return { run, exec, fixture, task };
 }
 
 inNamespace(import.meta.filename, () => {
@@ -73,6 +74,17 @@ inNamespace(import.meta.filename, () => {
     await run(":");
     assert.deepEqual([fixture.sink.lines(), task.source.isWatched], [["1"], false]);
   });
+
+  for (const change of ["mount -o remount,size=9m .", "mount --bind a a", "mount -t tmpfs none a/b"])
+    test(`no event is missed between \`${change}\` and the next scan`, async (t) => {
+      const { run, exec, fixture } = await start(t, "mkdir -p a/b");
+      const reread = t.mock.method(fixture.scans.mounts, "reread");
+      exec(change);
+      await until(() => reread.mock.callCount() > 0);
+      await run("cd a/b; echo 1 > gone.log; rm gone.log; echo 2 > job.log; mv job.log done");
+      const lost = fixture.checkpoints.newestLosses.map(({ path }) => path);
+      assert.deepEqual([fixture.sink.lines(), lost], [["2"], [fixture.path("a/b/gone.log")]]);
+    });
 
   test("an unrelated mount starts no scan", async (t) => {
     const { run, task } = await start(t, "mkdir -p a/b c");

@@ -107,20 +107,18 @@ export class Watcher {
     try {
       this.#inotify ??= await (this.#options.openInotify ?? openInotify)();
       this.#inotify.listen(this.#onReadable);
+      if (mounts !== undefined)
+        this.#mountEvents ??= await watchMounts({ mounts, clock }, (points) =>
+          this.#followMounts(points, mounts),
+        );
       this.#reopenAtMs = undefined;
     } catch (error) {
-      if (this.#reopenAtMs === undefined)
-        logger.warn({ reason: errorMessage(error) }, "cannot use inotify, falling back to polling");
+      const details = { reason: errorMessage(error) };
+      const isFirst = this.#reopenAtMs === undefined;
       this.#reopenAtMs = clock.monotonicMs() + REOPEN_MS;
-    }
-    if (this.#inotify === undefined || mounts === undefined) return;
-    try {
-      this.#mountEvents ??= await watchMounts({ mounts, clock }, (points) => this.#remounted(points));
-    } catch (error) {
-      logger.warn(
-        { reason: errorMessage(error) },
-        "cannot watch the mount table, only full scans notice a mount",
-      );
+      if (!isFirst) return;
+      if (this.#inotify === undefined) logger.warn(details, "cannot use inotify, falling back to polling");
+      else logger.warn(details, "cannot watch the mount table, so only full scans notice a mount");
     }
   }
 
@@ -289,14 +287,18 @@ export class Watcher {
     void clock.sleep(FLOOD.pauseMs).then(() => this.#inotify?.listen(this.#onReadable));
   };
 
-  /** A watch stays on its inode, so a mount or an unmount takes it from its path. A mount point may also be a log. */
-  #remounted(points: readonly string[]): void {
-    this.drain();
+  /** A watch stays on its inode, which a mount or an unmount may take from its path. A mount point may also be a log. */
+  #followMounts(points: readonly string[], mounts: MountTable): void {
     const below = new Subtrees(points);
     const parents = new Set(points.map(dirname));
-    for (const folder of this.#folders.values())
-      if (below.has(folder.path)) this.#leftPath(folder);
-      else if (parents.has(folder.path)) notify(folder, { kind: "names", path: folder.path });
+    for (const folder of this.#folders.values()) {
+      const { path, watch } = folder;
+      if (below.has(path)) {
+        if (mounts.refusalBehind(path) === undefined) this.#start(folder);
+        else this.#stop(folder);
+      }
+      if (folder.watch !== watch || parents.has(path)) notify(folder, { kind: "names", path });
+    }
   }
 
   #handle(event: InotifyEvent): void {
