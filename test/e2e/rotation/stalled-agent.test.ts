@@ -795,6 +795,18 @@ test("the copy of its successor does not stand for a log that has left the watch
   assert.deepEqual([agent.lines(), agent.lostPaths()], [["2"], ["app/a.log"]]);
 });
 
+test("a log that is compressed back beside its unopened successor is shipped, with a possible loss", async (t) => {
+  const agent = await start(t, { entries: [{ path: "app/*.log" }], before: "mkdir app work" });
+  const steps = [
+    "echo 1 > a.log",
+    "mv a.log ../work/",
+    "echo 2 > a.log",
+    "gzip < ../work/a.log > a.log.1.gz",
+  ];
+  await agent.run(["cd app", ...steps].join("; sleep 0.03; "), { polls: 30 });
+  assert.deepEqual([agent.lines().toSorted(), agent.lostPaths()], [["1", "2"], ["app/a.log"]]);
+});
+
 suite("a new directory is searched at once if its only log is rotated before the first scan", () => {
   for (const path of ["**/*.log", "*/*/a.log", "*/*/*.log"])
     for (const rotate of ["gzip a.log", "mv a.log a.log.1"])

@@ -166,8 +166,10 @@ export class ScanPlanner {
     const otherNames = outside.length + (this.isLarge ? this.folders.length : 0);
     if (inside.length > Math.min(otherNames, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
-    const { present, folders, isComplete, hasNoLinks } = await this.#match({ ...options, within });
-    if (!isComplete || present.size > PARTIAL_FILES_MAX || this.#isSearchDue) return undefined;
+    const found = await this.pattern.match({ ...options, within, ...this.#listeners });
+    const { present, folders, isComplete, hasNoLinks } = found;
+    if (!isComplete || present.size > PARTIAL_FILES_MAX || (await this.#hasNewRotatedFiles(found)))
+      return undefined;
     const findings = noFindings();
     for (const [key, file] of present) {
       const result = scanResultOf(key, file, streams);
@@ -202,21 +204,24 @@ export class ScanPlanner {
     return plan(closed, { entry, monotonicMs: deps.clock.monotonicMs(), wallMs: deps.clock.wallMs() });
   }
 
-  /** A new directory may be gone before the periodic search. If it has a log, `needsSearch` looks at that log's neighbors. */
-  async #match(options: Pick<MatchOptions, "signal" | "within">): Promise<GlobMatches> {
-    const found = await this.pattern.match({ ...options, ...this.#listeners });
-    if (this.#isSearchDue) return found;
-    const added = new Set(found.folders).difference(new Set(this.folders));
-    if (added.size === 0) return found;
-    for (const path of pathsOf(found.present)) added.delete(dirname(path));
-    const withoutLogs = [...added].filter((folder) => this.pattern.mayHaveLogsIn(folder));
-    if (await mayHaveRotatedFiles(withoutLogs, this.#streams)) this.#context.timing.nextSearchMs = 0;
-    return found;
+  /**
+   * Whether a new directory without a log may have a rotated one. It may be gone before the periodic search. The neighbors of a
+   * new log are left to `needsSearch`.
+   */
+  async #hasNewRotatedFiles({ folders, present }: GlobMatches): Promise<boolean> {
+    const added = new Set(folders).difference(new Set(this.folders));
+    if (added.size === 0) return false;
+    for (const path of pathsOf(present)) added.delete(dirname(path));
+    return await mayHaveRotatedFiles(
+      [...added].filter((folder) => this.pattern.mayHaveLogsIn(folder)),
+      this.#streams,
+    );
   }
 
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
-    const found = await this.#match(options);
+    const found = await this.pattern.match({ ...options, ...this.#listeners });
+    if (!this.#isSearchDue && (await this.#hasNewRotatedFiles(found))) this.#context.timing.nextSearchMs = 0;
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
     this.#matchedPaths = pathsOf(present);
