@@ -363,6 +363,17 @@ suite("a small entry beside a large one, with 64 descriptors", () => {
     assert.equal(warning?.entry, fixture.path("*.log"));
   });
 
+  test("opens a new log at its next scan although the large one was small at first", async () => {
+    await using agent = await start(4);
+    const { fixture, run } = agent;
+    await run(8);
+    for (let at = 4; at < 1_000; at += 1) writeFileSync(fixture.path(`${at}.log`), `${at}\n`);
+    await run(6);
+    writeFileSync(fixture.path("a.job"), "job\n");
+    await run(5);
+    assert.ok(isOpen(fixture, "a.job"));
+  });
+
   test("leaves all descriptors to the large one if its files fit", async () => {
     await using agent = await start(64);
     await agent.run(8);

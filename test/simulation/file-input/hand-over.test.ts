@@ -171,3 +171,12 @@ suite("an exactly-once entry keeps a log that is deleted just as it gets a sessi
       await assertNothingLost({ delivery: "exactly-once", ops: [...shipped, ...settle, ...ops] });
     });
 });
+
+test("a held file that is rotated keeps its id if its position has an earlier inode", async () => {
+  const ops: readonly Operation[] = [
+    ...[{ ...append, log: "b.log" }, ...settle],
+    ...([{ op: "brokers down" }, stop, { op: "copy up" }, append, { op: "lose data" }] as const),
+    ...([start, poll, poll, { op: "brokers up" }, rotate] as const),
+  ];
+  await assertHolds({ hasImage: true, delivery: "exactly-once", ops });
+});

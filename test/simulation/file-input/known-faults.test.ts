@@ -636,6 +636,23 @@ suite("not yet true: every file gets its turn", () => {
   );
 });
 
+suite("not yet true: a file that was seen during an outage is shipped", () => {
+  knownFault(
+    "if it was copied up, the data directory was lost, and it is deleted between the merge and the next scan",
+    "a deleted file stays open until it is shipped",
+    "Its position has the earlier inode, and a later file may have the same lines. So it gets a possible loss.",
+    {
+      hasImage: true,
+      delivery: "exactly-once",
+      ops: [
+        ...[{ ...append, log: "b.log" }, poll, ackAll, poll],
+        ...([{ op: "brokers down" }, stop, { op: "copy up" }, append, { op: "lose data" }] as const),
+        ...([poll, poll, { op: "brokers up" }, { op: "delete" }] as const),
+      ],
+    },
+  );
+});
+
 suite("not yet true: no line arrives behind the watermark", () => {
   knownFault(
     "if its log was rotated in the kernel tick before its entry's first scan",

@@ -37,6 +37,11 @@ export interface DescriptorHolder {
   givesWaySinceMs: number | undefined;
 }
 
+/** The streams of one task. */
+interface Task {
+  readonly size: number;
+}
+
 interface Waiter {
   askedAtMs: number;
   /** When a descriptor was reserved for it. */
@@ -52,8 +57,8 @@ export class DescriptorLimit {
   readonly limitMax: number;
   readonly #isShared: () => boolean;
   readonly #open = new Set<DescriptorHolder>();
-  /** The open files that use the descriptors of small tasks. They take no turns. */
-  readonly #exempt = new Set<DescriptorHolder>();
+  /** The open files that use the descriptors which are set aside. They take no turns. */
+  readonly #ofSmallTasks = new Map<DescriptorHolder, Task>();
   /** By file key, in order of arrival. */
   readonly #queue = new Map<string, Waiter>();
   #limit: number;
@@ -94,10 +99,17 @@ export class DescriptorLimit {
     return this.#open.size + files <= this.#limit && this.#queue.size === 0;
   }
 
-  /** Whether a file may be opened without a turn. Its task has `streams`, and is about to open `wanted` of them. */
-  admits({ streams, wanted }: Readonly<Record<"streams" | "wanted", number>>): boolean {
-    if (this.#mayExempt(streams)) return this.#open.size + this.#granted < this.#limit;
-    return this.hasRoomFor(Math.min(Math.max(1, wanted), this.#unusedAside + 1));
+  /** Whether a file may be opened without a turn. Its task is about to open `wanted` files, including this one. */
+  admits(task: Task, wanted: number): boolean {
+    if (this.#mayUseAside(task)) return this.#open.size + this.#granted < this.#limit;
+    const allFit = this.hasRoomFor(wanted);
+    return allFit || this.hasRoomFor(this.#unusedAside + 1);
+  }
+
+  /** Call this before a task opens files. One that has grown gives back what is set aside. */
+  review(task: Task): void {
+    if (task.size <= this.#aside) return;
+    for (const [file, owner] of this.#ofSmallTasks) if (owner === task) this.#ofSmallTasks.delete(file);
   }
 
   /** Returns true only once: the first time that files have to wait. */
@@ -130,21 +142,21 @@ export class DescriptorLimit {
   }
 
   /** Counts a descriptor that can't give way, until the result is disposed. */
-  claim(key: string): Disposable {
-    const holder = { key, closeCost: { kind: "bound" }, givesWaySinceMs: undefined } as const;
-    this.add(holder);
+  claim(): Disposable {
+    const holder = { key: "", closeCost: { kind: "bound" }, givesWaySinceMs: undefined } as const;
+    this.#open.add(holder);
     return { [Symbol.dispose]: () => this.delete(holder) };
   }
 
-  /** Exempts an open file from turns, if its task with this many streams is small. */
-  exemptIfSmall(file: DescriptorHolder, streams: number): void {
-    if (this.#mayExempt(streams)) this.#exempt.add(file);
+  /** Call this after `add`. The file of a small task takes no turns. */
+  assign(file: DescriptorHolder, task: Task): void {
+    if (this.#mayUseAside(task)) this.#ofSmallTasks.set(file, task);
   }
 
   /** Call this when a file was closed. */
   delete(file: DescriptorHolder): void {
     this.#open.delete(file);
-    this.#exempt.delete(file);
+    this.#ofSmallTasks.delete(file);
   }
 
   /** Call this on EMFILE or ENFILE. It lowers the limit below the number of open files. */
@@ -164,7 +176,7 @@ export class DescriptorLimit {
     }
     if (this.#queue.size === 0 && this.#open.size <= this.#limit) return;
     this.#revokeStaleGrants(nowMs);
-    if (this.#exempt.size > this.#aside) this.#exempt.clear();
+    if (this.#ofSmallTasks.size > this.#aside) this.#ofSmallTasks.clear();
     let count = this.#open.size + this.#keptFree - this.#limit;
     for (const waiter of this.#queue.values()) if (isAsking(waiter, nowMs)) count += 1;
     // A file that was told to close no longer counts if it takes too long.
@@ -172,7 +184,7 @@ export class DescriptorLimit {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
     const staying = [...this.#open].filter(
-      (file) => file.givesWaySinceMs === undefined && !this.#exempt.has(file),
+      (file) => file.givesWaySinceMs === undefined && !this.#ofSmallTasks.has(file),
     );
     const turnMs = Math.max(TURN_MS, this.#open.size * TURN_PER_FILE_MS);
     let others = 0;
@@ -188,7 +200,7 @@ export class DescriptorLimit {
   }
 
   get #unusedAside(): number {
-    return Math.max(0, this.#aside - this.#exempt.size);
+    return Math.max(0, this.#aside - this.#ofSmallTasks.size);
   }
 
   /** While all files fit, any task may use all descriptors. */
@@ -196,8 +208,8 @@ export class DescriptorLimit {
     return this.#queue.size === 0 ? 0 : this.#unusedAside;
   }
 
-  #mayExempt(streams: number): boolean {
-    return streams <= this.#aside && this.#unusedAside > 0;
+  #mayUseAside({ size }: Task): boolean {
+    return size <= this.#aside && this.#unusedAside > 0;
   }
 
   #grant(waiters: Iterable<Waiter>, nowMs: number): void {

@@ -16,6 +16,8 @@ export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
   readonly owner: Pick<Checkpoint, "entry" | "topic">;
   /** It has had a checkpoint. If it has none any more, it is finished. */
   wasKnown: boolean;
+  /** An exception to that: the merge may discard an offline task's checkpoint, and leave the file to the next scan of its path. */
+  readonly isProvisional?: boolean;
   /** A task's file counts against the open file limit, and is released before its pod's volume is unmounted. */
   readonly claims?: Disposable;
 }
@@ -75,6 +77,12 @@ export class HeldFiles implements Disposable {
     closeSync(file.fd);
   }
 
+  /** Call this when a task has opened the file with this key. */
+  opened(key: string): void {
+    const file = this.#files.get(key);
+    if (file !== undefined) this.release(file);
+  }
+
   /** Closes the deleted files that the running agent has finished, which frees their disk space. */
   releaseFinished(checkpoints: Checkpoints): void {
     for (const file of this.#files.values()) {
@@ -113,6 +121,11 @@ export class HeldFiles implements Disposable {
   [Symbol.dispose](): void {
     for (const file of this.#files.values()) this.release(file);
   }
+}
+
+/** Call this for a file that has no checkpoint now. */
+export function isFinished({ wasKnown, isProvisional }: HeldFile): boolean {
+  return wasKnown && isProvisional !== true;
 }
 
 /** The checkpoint of the file's last stream, even if an agent has taken the file for gone. */

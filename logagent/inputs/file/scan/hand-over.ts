@@ -14,8 +14,8 @@ import { currentPath } from "../../../files/open.ts";
 import { Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
-import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import { checkpointOfHeld, type HeldFile, type HeldFiles } from "../registry/held-files.ts";
+import { type Checkpoint, NO_BYTES, wasChangedOffline } from "../../../state/checkpoints/checkpoint.ts";
+import { checkpointOfHeld, type HeldFile, type HeldFiles, isFinished } from "../registry/held-files.ts";
 import type { TailDeps } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
@@ -57,18 +57,25 @@ export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: 
   }
 }
 
-/** Closes files that no task will take. A deleted one without a checkpoint would leave no trace, so it gets a gap. */
+/** Closes files that no task will take. */
 export function abandonHeldFiles(
-  { held, checkpoints, onMissing }: Pick<TailDeps, "held" | "checkpoints" | "onMissing">,
+  { held, ...deps }: Pick<TailDeps, "held" | "checkpoints" | "onMissing">,
   isAbandoned: (file: HeldFile) => boolean,
 ): void {
-  for (const file of held?.all.filter(isAbandoned) ?? []) {
-    const { nlink, size } = fstatSync(file.fd);
-    const cause = "possible loss (deleted during a hand-over, and no task has taken it)";
-    if (nlink === 0 && size > 0 && !file.wasKnown && checkpointOfHeld(file, checkpoints) === undefined)
-      onMissing?.({ ...file.owner, fate: "possibly-lost", path: file.logPath, cause });
-    held?.release(file);
-  }
+  if (held !== undefined) for (const file of held.all.filter(isAbandoned)) abandon(file, held, deps);
+}
+
+/** A deleted file without a checkpoint would leave no trace, so it gets a gap. */
+function abandon(
+  file: HeldFile,
+  held: HeldFiles,
+  { checkpoints, onMissing }: Pick<TailDeps, "checkpoints" | "onMissing">,
+): void {
+  const { nlink, size } = fstatSync(file.fd);
+  const cause = "possible loss (deleted during a hand-over, and no task has taken it)";
+  if (nlink === 0 && size > 0 && !isFinished(file) && checkpointOfHeld(file, checkpoints) === undefined)
+    onMissing?.({ ...file.owner, fate: "possibly-lost", path: file.logPath, cause });
+  held.release(file);
 }
 
 /** Call this before a task closes its files. A file may be deleted before the next task has opened it. */
@@ -80,19 +87,20 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
     .filter((file) => !held.has(file.checkpoint) && owners.selects(file.stream.logPath))
     .sort((a, b) => b.mtimeMs - a.mtimeMs);
   const { descriptors } = registry;
-  for (const { fd, key, stream, checkpoint } of wanted.slice(0, Math.max(0, descriptors.free - held.size)))
+  const ofStandby = held.all.filter(({ claims }) => claims === undefined).toArray();
+  for (const { fd, stream, checkpoint } of wanted.slice(0, Math.max(0, descriptors.free - ofStandby.length)))
     unlessSystemError(() => {
       const file = {
         stats: statOpenFile(fd),
         fd: openSync(`/proc/self/fd/${fd}`, "r"),
         logPath: stream.logPath,
         owner: context.ownerFor({ path: stream.logPath }),
-        // The merge may discard an offline task's checkpoint, and leave the file to the next scan of its path.
-        wasKnown: checkpoint.mirrored?.offline === undefined || !stream.isActive,
+        wasKnown: true,
+        isProvisional: stream.isActive && wasChangedOffline(checkpoint),
         claims: new DisposableStack(),
       };
-      file.claims.use(descriptors.claim(`held ${key}`));
-      file.claims.use(volumes?.hold(file.logPath, () => held.release(file)));
+      file.claims.use(descriptors.claim());
+      file.claims.use(volumes?.hold(file.logPath, () => abandon(file, held, context.deps)));
       held.add(file);
     });
 }
@@ -102,16 +110,17 @@ function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {
 }
 
 /** Undefined if the file's lines are not owed, or are those of another stream. */
-function checkpointOfUnseen(
-  { fd, logPath, wasKnown }: HeldFile,
-  { context }: Streams,
-): Checkpoint | undefined {
+function checkpointOfUnseen(file: HeldFile, { context }: Streams): Checkpoint | undefined {
+  const { fd, logPath, wasKnown } = file;
   const { checkpoints, onFound } = context.deps;
-  if (wasKnown || context.startsAtEnd) return undefined;
+  if (isFinished(file) || context.startsAtEnd) return undefined;
   const stats = statOpenFile(fd);
   // The last agent may have found its archive. Or the file is a copy of a log, and the glob matches copies too.
+  // A position may have a known file under an earlier device or inode number.
   const others = [
-    ...Array.from(checkpoints.ofPath(logPath)).filter(({ isCompressed }) => isCompressed === true),
+    ...Array.from(checkpoints.ofPath(logPath)).filter(
+      ({ isCompressed }) => wasKnown || isCompressed === true,
+    ),
     ...unambiguousActivePaths(logPath).flatMap((log) => [...checkpoints.ofPath(log)]),
   ];
   const hasSameBytes = ({ fingerprint }: Checkpoint) =>

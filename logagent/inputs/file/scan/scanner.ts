@@ -39,8 +39,6 @@ export class Scanner {
   /** The number of consecutive scans that raced with a change, by path. */
   #racedScans: ReadonlyMap<string, number> = new Map();
   #visitsLeft = 0;
-  /** The files that the current plan has yet to open. */
-  #opensLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
   readonly #deferred = new Set<Step>();
   #isMarked = false;
@@ -142,8 +140,11 @@ export class Scanner {
     const { clock, registry } = deps;
     const slice = new TimeSlice(clock);
     this.#visitsLeft = VISITS_MAX;
-    this.#opensLeft = steps.filter(({ action }) => action === "open").length;
+    registry.descriptors.review(this.#streams);
+    let opensLeft = steps.filter(({ action }) => action === "open").length;
     for (const step of steps) {
+      const wanted = opensLeft;
+      if (step.action === "open") opensLeft -= 1;
       if (slice.isOver) await slice.yieldTurn(options);
       // An earlier step may have found this stream in another file.
       if (!this.#streams.has(step.stream)) continue;
@@ -155,8 +156,7 @@ export class Scanner {
       // A new file may belong to another path, so it gets no checkpoint yet.
       if (isPostponed && checkpoint === undefined) continue;
       const startedAtMs = clock.monotonicMs();
-      const result = await this.#carryOut(step, { ...options, isRaced, isPostponed });
-      if (step.action === "open") this.#opensLeft -= 1;
+      const result = await this.#carryOut(step, { ...options, isRaced, isPostponed, wanted });
       const { stream, state } = result;
       if (state === "reading" || (checkpoint === undefined && state === "queued"))
         timing.excludeFromPause(clock.monotonicMs() - startedAtMs);
@@ -174,11 +174,15 @@ export class Scanner {
 
   async #carryOut(
     { action, stream, scanResult }: Step,
-    options: Abortable & { readonly isRaced: boolean; readonly isPostponed: boolean },
+    options: Abortable & {
+      readonly isRaced: boolean;
+      readonly isPostponed: boolean;
+      readonly wanted: number;
+    },
   ): Promise<StepResult> {
     const context = this.#context;
     const { place, checkpoint, isMatched } = scanResult;
-    const { isRaced, isPostponed } = options;
+    const { isRaced, isPostponed, wanted } = options;
     // The config may have changed since the scan.
     const isOurs =
       isMatched || checkpoint === undefined ? !context.isForeign(stream.logPath) : context.owns(checkpoint);
@@ -198,7 +202,7 @@ export class Scanner {
         const opening = { stream, file: place, isRaced, trustsStamp: this.#trustsStamp };
         if (place.kind === "compressed" && checkpoint !== undefined)
           return await this.#openCopy({ ...opening, hasTurn: !isPostponed }, checkpoint, options);
-        const hasTurn = !isPostponed && this.#askForTurn(stream);
+        const hasTurn = !isPostponed && this.#askForTurn(stream, wanted);
         return hasTurn || this.#needsVisit(opening)
           ? openPlain({ ...opening, hasTurn }, this.#streams)
           : { stream, state: "queued" };
@@ -251,8 +255,8 @@ export class Scanner {
     if (state === "closed") this.#streams.archives.release(stream);
   }
 
-  /** Asks for a descriptor only if nothing else keeps the stream waiting. */
-  #askForTurn(stream: Stream): boolean {
+  /** Asks for a descriptor only if nothing else keeps the stream waiting. `wanted` also counts the files that follow it in the plan. */
+  #askForTurn(stream: Stream, wanted = 1): boolean {
     const { clock, registry, volumes } = this.#context.deps;
     const { descriptors } = registry;
     // The copy of a truncated file does not wait for acknowledgments: during an outage, rotation would delete it first.
@@ -261,9 +265,9 @@ export class Scanner {
     const mayResume = !stream.isInFlight || (mayVanish && descriptors.hasRoomFor(1));
     const isNext = mayResume && stream.path.mayOpen(stream);
     if (!isNext) descriptors.withdraw(stream.key);
-    const demand = { streams: this.#streams.size, wanted: this.#opensLeft };
     const hasTurn =
-      isNext && (descriptors.admits(demand) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
+      isNext &&
+      (descriptors.admits(this.#streams, wanted) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
     stream.lacks = isNext && !hasTurn ? "descriptor" : undefined;
     return hasTurn;
   }

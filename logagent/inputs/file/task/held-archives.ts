@@ -32,7 +32,7 @@ export class HeldArchives {
     const opened = openAgain({ ...archive, logPath: stream.logPath }, openLimits);
     if (opened.kind !== "open") return;
     const { fd, stats } = opened;
-    this.#held.set(stream, { fd, stats, path: `/proc/self/fd/${fd}`, claim: descriptors.claim(stream.key) });
+    this.#held.set(stream, { fd, stats, path: `/proc/self/fd/${fd}`, claim: descriptors.claim() });
   }
 
   release(stream: Stream): void {

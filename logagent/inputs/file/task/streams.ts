@@ -314,8 +314,9 @@ export class Streams {
     this.archives.release(stream);
     this.#changes += 1;
     this.series.add(file, topicOfFile(entry, file.checkpoint.path));
+    deps.held?.opened(file.key);
     deps.registry.add(file, this.context);
-    deps.registry.descriptors.exemptIfSmall(file, this.size);
+    deps.registry.descriptors.assign(file, this);
     file.schedule = this.polls;
     // Other files may be waiting for its descriptor.
     file.pollAt(deps.registry.descriptors.hasRoomFor(1) ? this.context.pacing.opened(file, nowMs) : 0);

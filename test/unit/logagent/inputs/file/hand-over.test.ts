@@ -48,3 +48,22 @@ suite("a file in a pod's volume", () => {
     assert.equal(held.size, 0);
   });
 });
+
+test("two restarting entries hand over all their files, although those are over half of the limit", async () => {
+  await using fixture = await SourceFixture.open({ openFilesMax: 64 });
+  using held = new HeldFiles();
+  const globs = ["*.a", "*.b"];
+  for (const glob of globs)
+    for (let at = 0; at < 20; at += 1) writeFileSync(fixture.path(glob.replace("*", `${at}`)), "1\n");
+  for (const heldAtStart of [0, 40]) {
+    assert.equal(held.size, heldAtStart);
+    const sources = globs.map((glob) => fixture.start({ path: fixture.path(glob) }, { held }));
+    for (const running of sources) await fixture.step(running, 250);
+    assert.deepEqual([held.size, fixture.registry.descriptors.inUse], [0, 40]);
+    for (const { source } of sources) {
+      await source.stop();
+      holdForNextTask(held, source.streams);
+      source.close();
+    }
+  }
+});
