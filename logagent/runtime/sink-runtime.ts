@@ -274,10 +274,13 @@ export function openSupervisor(
       scheduler.watcher?.drain();
       void followPaths(entries.filter(isFileEntry), deps);
       abandonHeldFiles(deps, ({ logPath }) => !parts.owners.selects(logPath));
+      scheduler.watcher?.relays.drop((entry) => parts.owners.known(entry) === undefined);
       parts.held?.follow(parts.owners);
     },
     onClosed: () => {
       abandonHeldFiles(deps, () => true);
+      scheduler.watcher?.relays.drop(() => true);
+      scheduler.watcher?.close();
       return registry.shutDown();
     },
     drainMs: config.shutdown.drainMs,

@@ -89,6 +89,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     this.#context = new SourceContext(entry, deps);
     this.source = new TailSource(this.#context, scheduler.watcher && this.#join(scheduler.watcher));
     this.#scheduler = scheduler;
+    scheduler.watcher?.relays.passTo(this, entry.path);
     this.#leave = deps.join?.({
       streams: this.source.streams,
       wake: () => scheduler.requestTick(this),
@@ -203,11 +204,19 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     if (this.#stopped === undefined) this.#scheduler.watcher?.watch(this, this.source.folders);
   }
 
+  /** An entry with `from: end` owes nothing until its first scan. */
+  get #hasSuccessor(): boolean {
+    const { deps, startsAtEnd } = this.#context;
+    const isKept = deps.owners.known(this.entry.path) !== undefined && deps.stopGoal?.() === undefined;
+    return isKept && deps.held !== undefined && !startsAtEnd;
+  }
+
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.source.beginStop();
     this.#scheduler.remove(this);
-    this.#scheduler.watcher?.forget(this);
     const { logger, deps } = this.#context;
+    if (this.#hasSuccessor) this.#scheduler.watcher?.relays.takeFrom(this, this.entry.path);
+    else this.#scheduler.watcher?.forget(this);
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
     if (this.source.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick);
     if (options.drain) await this.source.readWaitingLines(options);

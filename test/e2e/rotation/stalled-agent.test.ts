@@ -11,6 +11,7 @@ import { watchedFoldersMax } from "../../../logagent/inputs/file/discovery/watch
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
+import { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
 import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
@@ -24,11 +25,13 @@ interface Setup {
   readonly before?: string;
   readonly allow?: string;
   readonly stopGoal?: () => StopGoal | undefined;
+  /** With it, `runWhileStopped` replaces the tasks of a running agent. */
+  readonly held?: HeldFiles;
 }
 
 async function start(
   t: TestContext,
-  { entries = [{ path: "*.log" }], before = ":", allow = "**", stopGoal = () => undefined }: Setup = {},
+  { entries = [{ path: "*.log" }], before = ":", allow = "**", stopGoal = () => undefined, held }: Setup = {},
 ) {
   const fixture = await SourceFixture.open();
   const watcher = new Watcher(fixture);
@@ -40,6 +43,7 @@ async function start(
   const deps: TailDeps = {
     ...fixture.deps,
     stopGoal,
+    ...(held && { held }),
     openMetadata: (context) => openMetadataSource(context, undefined),
     allow: compileAllowList([fixture.path(allow)]),
   };
@@ -50,6 +54,8 @@ async function start(
   const tasks = startTasks();
   t.after(async () => {
     for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
+    held?.[Symbol.dispose]();
+    watcher.relays.drop(() => true);
     watcher.close();
     await fixture[Symbol.asyncDispose]();
   });
@@ -805,6 +811,37 @@ test("a log that is compressed back beside its unopened successor is shipped, wi
   ];
   await agent.run(["cd app", ...steps].join("; sleep 0.03; "), { polls: 30 });
   assert.deepEqual([agent.lines().toSorted(), agent.lostPaths()], [["1", "2"], ["app/a.log"]]);
+});
+
+suite("between two tasks of an entry", () => {
+  const cases = {
+    "a new log is deleted": ["echo 2 > j/b.log; rm j/b.log", [], ["j/b.log"]],
+    "a new log gets an unrelated name": ["echo 2 > j/b.log; mv j/b.log j/done", ["2"], []],
+    "a job's directory comes and goes": ["mkdir k; echo 2 > k/b.log; rm -r k", [], ["k/*.log"]],
+    "a log is replaced twice": [
+      "rm j/a.log; echo 2 > j/a.log; rm j/a.log; echo 3 > j/a.log",
+      ["3"],
+      ["j/a.log"],
+    ],
+    "a log is written and deleted": ["echo 2 >> j/a.log; rm j/a.log", ["2"], []],
+    "a log is rotated twice": [
+      "cd j; mv a.log a.log.1; echo 2 > a.log; mv a.log.1 a.log.2; mv a.log a.log.1; echo 3 > a.log",
+      ["2", "3"],
+      [],
+    ],
+    "a log is rotated and compressed": [
+      "cd j; echo 2 >> a.log; mv a.log a.log.1; : > a.log; gzip a.log.1",
+      ["2"],
+      [],
+    ],
+  } as const;
+  for (const [name, [command, lines, lost]] of Object.entries(cases))
+    test(name, async (t) => {
+      const setup = { entries: [{ path: "*/*.log" }], before: "mkdir j; echo 1 > j/a.log" };
+      const agent = await start(t, { ...setup, held: new HeldFiles() });
+      await agent.runWhileStopped(`:; ${command}`.replaceAll("; ", "; sleep 0.03; "));
+      assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", ...lines], lost]);
+    });
 });
 
 suite("a new directory is searched at once if its only log is rotated before the first scan", () => {

@@ -208,6 +208,7 @@ export class AgentLife {
     const { supervisor, exactlyOnce, registry } = this.runtime;
     for (const task of supervisor.tasks) void task.stop(AT_ONCE);
     void exactlyOnce.close(AT_ONCE);
+    this.inotify?.close();
     await this.rest();
     source?.close();
     registry.close();

@@ -8,6 +8,7 @@ import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { Subtrees } from "../../../files/subtrees.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
+import { HintRelays } from "./hint-relays.ts";
 import { OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
 
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
@@ -74,6 +75,7 @@ export interface WatcherOptions {
 /** Shares one inotify instance among the tasks of a sink: directory watches for names, and file watches for writes. See ADR 16. */
 export class Watcher {
   readonly files: FileWatches;
+  readonly relays: HintRelays = new HintRelays(this);
   readonly #options: WatcherOptions;
   #inotify: Inotify | undefined;
   #mountEvents: Disposable | undefined;
@@ -126,8 +128,9 @@ export class Watcher {
     return this.#reopenAtMs !== undefined && this.#options.clock.monotonicMs() >= this.#reopenAtMs;
   }
 
-  /** Call this when all targets are forgotten. */
+  /** Does nothing while a target is left. */
   close(): void {
+    if (this.#ofTarget.size > 0) return;
     this.#endFileWatches();
     this.#inotify?.close();
     this.#inotify = undefined;
@@ -180,6 +183,14 @@ export class Watcher {
     do this.watch(target, []);
     while (this.#ofTarget.get(target)?.size !== 0);
     this.#ofTarget.delete(target);
+  }
+
+  /** Gives the directories of one target to another, which must have none. */
+  transfer(from: HintTarget, to: HintTarget): void {
+    const paths = this.#ofTarget.get(from) ?? new Set<string>();
+    this.#ofTarget.delete(from);
+    this.#ofTarget.set(to, paths);
+    for (const path of paths) this.#folders.get(path)?.targets.add(to).delete(from);
   }
 
   /** Whether the target gets a hint for each change of the names in these directories. */

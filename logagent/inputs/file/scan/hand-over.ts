@@ -37,6 +37,8 @@ export function takeHeldFiles(held: HeldFiles, streams: Streams): void {
       else {
         held.take(file);
         resumeDeleted(file, checkpoint, streams);
+        // A known file is older than the task's events, so a new file that they show is another one.
+        if (known === undefined && !file.wasKnown) explainDeletion(file.logPath, streams);
       }
     }
   }
@@ -142,6 +144,9 @@ function resumeDeleted({ fd, logPath }: HeldFile, checkpoint: Checkpoint, stream
   // The last agent took the standby for a program that still writes.
   streams.dispatch(checkpoint, { kind: "writerGone" });
   adoptNameless({ checkpoint, logPath, stats }, { probe: new Probe(fd, stats) }, streams);
+}
+
+function explainDeletion(logPath: string, streams: Streams): void {
   streams.watches?.drain();
   const tracked = streams.names.files
     .values()
