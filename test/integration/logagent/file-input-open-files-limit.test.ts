@@ -374,6 +374,24 @@ suite("a small entry beside a large one, with 64 descriptors", () => {
     assert.ok(isOpen(fixture, "a.job"));
   });
 
+  for (const files of [10, 200])
+    test(`ships a stream of short-lived logs although deleted ones stay open, beside ${files} files`, async () => {
+      await using agent = await start(files);
+      const { fixture, run } = agent;
+      const names = Array.from({ length: 80 }, (_, at) => `${at}.job`);
+      await run(1);
+      for (const name of names) {
+        writeFileSync(fixture.path(name), `${name}\n`);
+        await run(4);
+        assert.ok(isOpen(fixture, name), name);
+        unlinkSync(fixture.path(name));
+      }
+      assert.deepEqual(
+        fixture.sink.lines().filter((line) => line.endsWith(".job")),
+        names,
+      );
+    });
+
   test("leaves all descriptors to the large one if its files fit", async () => {
     await using agent = await start(64);
     await agent.run(8);

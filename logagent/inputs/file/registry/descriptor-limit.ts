@@ -33,12 +33,13 @@ export interface DescriptorHolder {
   /** Unique among all files. */
   readonly key: string;
   readonly closeCost: CloseCost;
+  readonly isDeleted?: boolean;
   /** Set when the file must be closed as soon as possible. Its task closes it. */
   givesWaySinceMs: number | undefined;
 }
 
-/** The streams of one task. */
 interface Task {
+  /** The number of its streams, except those of deleted files. */
   readonly size: number;
 }
 
@@ -174,7 +175,11 @@ export class DescriptorLimit {
       this.#loweredAtMs = undefined;
       this.#limit = this.limitMax;
     }
-    if (this.#queue.size === 0 && this.#open.size <= this.#limit) return;
+    for (const file of this.#ofSmallTasks.keys()) if (isFinished(file)) this.#ofSmallTasks.delete(file);
+    if (this.#queue.size === 0 && this.#open.size <= this.#limit) {
+      this.#closeFinished(nowMs);
+      return;
+    }
     this.#revokeStaleGrants(nowMs);
     if (this.#ofSmallTasks.size > this.#aside) this.#ofSmallTasks.clear();
     let count = this.#open.size + this.#keptFree - this.#limit;
@@ -193,6 +198,14 @@ export class DescriptorLimit {
       if (others > LEAVING_AT_ONCE_MAX) return;
       file.givesWaySinceMs = nowMs;
     }
+  }
+
+  /** Deleted files stay open for a minute. They make way early, because a new file may not outlive a wait for its turn. */
+  #closeFinished(nowMs: number): void {
+    const count = this.#open.size + Math.floor(this.#limit * SET_ASIDE_FRACTION) - this.#limit;
+    if (count <= 0) return;
+    for (const file of filesToClose(this.#open.values().filter(isFinished), { count, nowMs }))
+      file.givesWaySinceMs ??= nowMs;
   }
 
   get #aside(): number {
@@ -256,6 +269,11 @@ export function filesToClose<File extends Pick<DescriptorHolder, "closeCost">>(
   });
   leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
   return leaving.slice(0, count).map(({ file }) => file);
+}
+
+/** Whether it is deleted and shipped, and stays open only for a late write. */
+function isFinished(file: DescriptorHolder): boolean {
+  return file.isDeleted === true && file.closeCost.kind === "lingering";
 }
 
 function isAsking({ askedAtMs }: Waiter, nowMs: number): boolean {

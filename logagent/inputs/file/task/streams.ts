@@ -39,6 +39,7 @@ export class Streams {
   readonly series = new Series();
   readonly archives: HeldArchives;
   readonly #all = new Set<Stream>();
+  readonly #unlinked = new Set<Stream>();
   readonly #byCheckpoint = new Map<Checkpoint, Stream>();
   /** By file key: the streams that are open, or have no checkpoint. */
   readonly #byFile = new Map<string, Stream>();
@@ -79,8 +80,9 @@ export class Streams {
     return this.#all.values();
   }
 
+  /** Leaves out the streams of deleted files. */
   get size(): number {
-    return this.#all.size;
+    return this.#all.size - this.#unlinked.size;
   }
 
   get files(): ReadonlyMap<Stream, OpenFile> {
@@ -241,6 +243,8 @@ export class Streams {
       if (stream.cursor?.acks.isSettled === false) flush.hurry();
     }
     stream.moveTo(location, deps.clock.monotonicMs());
+    if (location === "unlinked") this.#unlinked.add(stream);
+    else this.#unlinked.delete(stream);
   }
 
   /** Stores the place of a stream in its path, once it has bytes. Until then, a copy may still turn out to be older. */
@@ -291,6 +295,7 @@ export class Streams {
   remove(stream: Stream): void {
     const { checkpoint, key, path } = stream;
     if (!this.#all.delete(stream)) return;
+    this.#unlinked.delete(stream);
     if (checkpoint !== undefined) this.#byCheckpoint.delete(checkpoint);
     if (this.#byFile.get(key) === stream) this.#byFile.delete(key);
     path.remove(stream);
