@@ -9,7 +9,8 @@ import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
 import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
-import type { Hint, HintTarget, Watcher } from "./discovery/watcher.ts";
+import type { Hint, HintTarget } from "./discovery/hints.ts";
+import type { Watcher } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
 import { holdForNextTask } from "./scan/hand-over.ts";
 import { type ScheduledTask, Scheduler, type TaskScheduler, TICK_MIN_MS } from "./scheduler.ts";
@@ -89,7 +90,6 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     this.#context = new SourceContext(entry, deps);
     this.source = new TailSource(this.#context, scheduler.watcher && this.#join(scheduler.watcher));
     this.#scheduler = scheduler;
-    scheduler.watcher?.relays.passTo(this, entry.path);
     this.#leave = deps.join?.({
       streams: this.source.streams,
       wake: () => scheduler.requestTick(this),
@@ -162,6 +162,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     watcher.watch(this, []);
     return {
       files: watcher.files,
+      inherited: watcher.relays.passTo(this, this.entry.path),
       onEnd: (file, cause) => {
         const { quiet } = this.source.streams;
         quiet.unwatch(file);
@@ -204,7 +205,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     if (this.#stopped === undefined) this.#scheduler.watcher?.watch(this, this.source.folders);
   }
 
-  /** An entry with `from: end` owes nothing until its first scan. */
+  /** Only a running agent has `held`, and replaces tasks. An entry with `from: end` owes nothing until its first scan. */
   get #hasSuccessor(): boolean {
     const { deps, startsAtEnd } = this.#context;
     const isKept = deps.owners.known(this.entry.path) !== undefined && deps.stopGoal?.() === undefined;
@@ -215,10 +216,13 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     this.source.beginStop();
     this.#scheduler.remove(this);
     const { logger, deps } = this.#context;
-    if (this.#hasSuccessor) this.#scheduler.watcher?.relays.takeFrom(this, this.entry.path);
-    else this.#scheduler.watcher?.forget(this);
+    const { watcher } = this.#scheduler;
+    const { evidence } = this.source;
+    const predecessor = { target: this, events: evidence.events, onDropped: () => evidence.reportDeleted() };
+    if (this.#hasSuccessor) watcher?.relays.keep(this.entry.path, predecessor);
+    else watcher?.forget(this);
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
-    if (this.source.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick);
+    if (evidence.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick);
     if (options.drain) await this.source.readWaitingLines(options);
     await this.source.stop();
     await this.#lastTick;

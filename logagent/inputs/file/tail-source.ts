@@ -11,7 +11,7 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
-import type { Hint } from "./discovery/watcher.ts";
+import type { Hint } from "./discovery/hints.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
 import { FileWatermark } from "./reader/file-watermark.ts";
@@ -19,6 +19,7 @@ import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
 import type { OpenFile } from "./registry/open-file.ts";
 import { nextPollMs } from "./registry/poll-schedule.ts";
+import type { NameEvidence } from "./scan/name-evidence.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
@@ -61,6 +62,10 @@ export class TailSource {
     this.#watermark = new FileWatermark(this.streams);
     this.#scanner = new Scanner(this.streams);
     this.#tailer = new Tailer(this.shipping, this.#stopping.signal);
+  }
+
+  get evidence(): NameEvidence {
+    return this.#scanner.evidence;
   }
 
   get files(): Iterable<OpenFile> {
@@ -240,11 +245,6 @@ export class TailSource {
     await this.#waitAtMost(LAST_READ_MS, this.idle(), signal);
   }
 
-  /** Whether `close()` would report an unopened file that a search may still find. */
-  get awaitsSearch(): boolean {
-    return this.#scanner.evidence.awaitsSearch;
-  }
-
   /**
    * Searches once more, after `lastPoll`. If that takes too long, `stop()` aborts it. The end of the drain does not, because
    * the search needs no sink, and a stop without it raises a false alarm.
@@ -258,7 +258,7 @@ export class TailSource {
 
   /**
    * Saves what inotify has revealed since the last scan. Files that a scan opens from now on only get their checkpoints. Call this
-   * before the task gives up its watches.
+   * before the task gives up its watches, or keeps them for the next one.
    */
   beginStop(): void {
     this.#tailer.lastFiles = new Set(this.streams.files.values());

@@ -77,15 +77,17 @@ async function start(
     run,
     exec,
     tasks,
+    watcher,
     /** Lets time pass in which the agent reads events, but is too busy to scan. */
     runWhileBusy(command: string, ms: number) {
       exec(command);
       watcher.drain();
       fixture.clock.advance(ms);
     },
-    async runWhileStopped(command: string) {
+    async runWhileStopped(command: string | (() => void)) {
       for (const task of tasks.splice(0)) await task.stop({ drain: false, signal: t.signal });
-      exec(command);
+      if (typeof command === "string") exec(command);
+      else command();
       tasks.push(...startTasks());
       await run(":", { polls: 20 });
     },
@@ -842,6 +844,32 @@ suite("between two tasks of an entry", () => {
       await agent.runWhileStopped(`:; ${command}`.replaceAll("; ", "; sleep 0.03; "));
       assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", ...lines], lost]);
     });
+
+  test("a directory that only ** matches comes and goes", async (t) => {
+    const agent = await start(t, { entries: [{ path: "**/*.log" }], held: new HeldFiles() });
+    await agent.runWhileStopped(() => {
+      agent.runWhileBusy("mkdir job; echo 1 > job/a.log", 8_000);
+      agent.runWhileBusy("rm -r job", 0);
+    });
+    assert.deepEqual(agent.lostPaths(), ["job/**/*.log"]);
+  });
+
+  test("a log that the last search has opened is deleted", async (t) => {
+    const agent = await start(t, { held: new HeldFiles() });
+    agent.exec("sleep 0.03; echo 1 > a.log; gzip a.log");
+    const replaced = agent.runWhileStopped("sleep 0.03; rm b.log");
+    agent.exec("echo 2 > b.log");
+    await replaced;
+    assert.deepEqual([agent.lines().toSorted(), agent.losses()], [["1", "2"], []]);
+  });
+
+  test("a log is deleted, and no task follows", async (t) => {
+    const agent = await start(t, { held: new HeldFiles() });
+    await agent.tasks[0]!.stop({ drain: false, signal: t.signal });
+    agent.exec("echo 1 > a.log; rm a.log");
+    agent.watcher.relays.drop(() => true);
+    assert.deepEqual(agent.lostPaths(), ["a.log"]);
+  });
 });
 
 suite("a new directory is searched at once if its only log is rotated before the first scan", () => {

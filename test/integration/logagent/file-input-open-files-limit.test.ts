@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import {
   appendFileSync,
+  closeSync,
   existsSync,
+  openSync,
   readdirSync,
   readlinkSync,
   renameSync,
@@ -391,6 +393,22 @@ suite("a small entry beside a large one, with 64 descriptors", () => {
         names,
       );
     });
+
+  test("keeps a deleted log open near the limit while its program writes to it", async () => {
+    await using agent = await start(60);
+    const { fixture, run } = agent;
+    const fd = openSync(fixture.path("a.job"), "w");
+    await run(8);
+    unlinkSync(fixture.path("a.job"));
+    const lines = ["w0", "w1", "w2", "w3", "w4", "w5"];
+    for (const line of lines) {
+      writeFileSync(fd, `${line}\n`);
+      if (line === "w3") writeFileSync(fixture.path("new.job"), "");
+      await run(28);
+    }
+    closeSync(fd);
+    assert.deepEqual(fixture.sink.lines().slice(60), lines);
+  });
 
   test("leaves all descriptors to the large one if its files fit", async () => {
     await using agent = await start(64);

@@ -1,50 +1,57 @@
 // An entry's task is replaced when its config changes, or its exactly-once session does. That can take as long as a drain.
-// Without watches, a log that came and went meanwhile would leave no trace.
+// Without watches, a log that came and went meanwhile would leave no trace. So the old task follows the names until the new one starts.
 
-import { TRACKED_FILES_MAX } from "./name-log.ts";
-import type { Hint, HintTarget, Watcher } from "./watcher.ts";
+import type { HintTarget } from "./hints.ts";
+import type { NameLog } from "./name-log.ts";
+import type { NewFolders } from "./new-folders.ts";
 
-/** Stands in for a task, and keeps its hints. */
-class Relay implements HintTarget {
-  readonly hints: Hint[] = [];
-
-  hint(hint: Hint): void {
-    if (this.hints.length < TRACKED_FILES_MAX) this.hints.push(hint);
-    else this.hints[TRACKED_FILES_MAX] = { kind: "overflow" };
-  }
+/** What inotify has shown of the files and directories that no scan has found yet. */
+export interface NameEvents {
+  readonly names: NameLog;
+  readonly newFolders: NewFolders;
 }
 
-/** Keeps the directories of entries watched from one task to the next. An entry is identified by its `path`. */
-export class HintRelays {
-  readonly #watcher: Pick<Watcher, "transfer" | "forget">;
-  readonly #relays = new Map<string, Relay>();
+/** A task that has begun to stop, and still gets hints. */
+interface Predecessor {
+  readonly target: HintTarget;
+  readonly events: NameEvents;
+  /** Called if no task follows. */
+  readonly onDropped: () => void;
+}
 
-  constructor(watcher: Pick<Watcher, "transfer" | "forget">) {
+interface FolderWatches {
+  transfer(from: HintTarget, to: HintTarget): void;
+  forget(target: HintTarget): void;
+}
+
+/** Passes the watches of an entry from one task to the next. An entry is identified by its `path`. */
+export class HintRelays {
+  readonly #watcher: FolderWatches;
+  readonly #predecessors = new Map<string, Predecessor>();
+
+  constructor(watcher: FolderWatches) {
     this.#watcher = watcher;
   }
 
-  /** Takes the watches of a task that stops. */
-  takeFrom(task: HintTarget, entry: string): void {
-    const relay = new Relay();
-    this.#watcher.transfer(task, relay);
-    this.#relays.set(entry, relay);
+  keep(entry: string, predecessor: Predecessor): void {
+    this.#predecessors.set(entry, predecessor);
   }
 
-  /** Gives a task that has no watches yet those of its predecessor, and the hints since that one stopped. */
-  passTo(task: HintTarget, entry: string): void {
-    const relay = this.#relays.get(entry);
-    if (relay === undefined) return;
-    this.#relays.delete(entry);
-    this.#watcher.transfer(relay, task);
-    for (const hint of relay.hints) task.hint(hint);
+  /** Gives a task that has no watches yet those of its predecessor, if it has one. */
+  passTo(task: HintTarget, entry: string): NameEvents | undefined {
+    const predecessor = this.#predecessors.get(entry);
+    this.#predecessors.delete(entry);
+    if (predecessor !== undefined) this.#watcher.transfer(predecessor.target, task);
+    return predecessor?.events;
   }
 
   /** Ends the watches of the entries that get no further task. */
   drop(isGone: (entry: string) => boolean): void {
-    for (const [entry, relay] of this.#relays) {
+    for (const [entry, { target, onDropped }] of this.#predecessors) {
       if (!isGone(entry)) continue;
-      this.#relays.delete(entry);
-      this.#watcher.forget(relay);
+      this.#predecessors.delete(entry);
+      onDropped();
+      this.#watcher.forget(target);
     }
   }
 }

@@ -9,7 +9,7 @@ import {
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
-import type { Hint, NameHint } from "./watcher.ts";
+import type { Hint, NameHint } from "./hints.ts";
 
 /** The default length of the kernel's queue. Only scans find the files beyond it. */
 export const TRACKED_FILES_MAX = 16_384;
@@ -58,7 +58,8 @@ export interface TrackedFile {
 export class NameLog {
   /** The number of the last event. */
   events = 0;
-  readonly #isLog: (path: string) => boolean;
+  /** The next task of the entry replaces it. */
+  isLog: (path: string) => boolean;
   readonly #files = new Set<TrackedFile>();
   readonly #byPath = new Map<string, TrackedFile>();
   /** The files that have an archive, by its path without the extension. */
@@ -74,7 +75,7 @@ export class NameLog {
   #completeSinceMs = new Map<string, number>();
 
   constructor(isLog: (path: string) => boolean) {
-    this.#isLog = isLog;
+    this.isLog = isLog;
   }
 
   /** Oldest first. */
@@ -106,7 +107,7 @@ export class NameLog {
   /** Whether every file that got this path since `sinceMs` is tracked, and will be shipped or reported. */
   accountsForAllAt(path: string, sinceMs: number): boolean {
     // A file with a rotated name may be taken for another log's backup.
-    if (!this.#isLog(path) || isCompressedName(path) || unambiguousActivePaths(path).length > 0) return false;
+    if (!this.isLog(path) || isCompressedName(path) || unambiguousActivePaths(path).length > 0) return false;
     return (this.#completeSinceMs.get(dirname(path)) ?? Number.POSITIVE_INFINITY) <= sinceMs;
   }
 
@@ -244,7 +245,7 @@ export class NameLog {
     this.#delete(path);
     Object.assign(file, { path, state: "named", lastEvent: this.events });
     this.#byPath.set(path, file);
-    if (!this.#isLog(path) || isNamedAfter(path, { log: file.logPath })) return;
+    if (!this.isLog(path) || isNamedAfter(path, { log: file.logPath })) return;
     file.logPath = path;
     if (file.arrival === "created") file.arrival = "renamed";
   }
@@ -262,7 +263,7 @@ export class NameLog {
       this.#completeSinceMs.clear();
       return undefined;
     }
-    if (!this.#isLog(path)) return undefined;
+    if (!this.isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
     const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
     this.#files.add(file);

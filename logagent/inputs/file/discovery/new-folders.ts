@@ -2,8 +2,8 @@
 
 import { dirname } from "node:path";
 import { memoize } from "../../../../base/memoize.ts";
+import type { Hint } from "./hints.ts";
 import { TRACKED_FILES_MAX } from "./name-log.ts";
-import type { Hint } from "./watcher.ts";
 
 /** A scan normally enters a new directory much sooner. */
 const ENTERED_WITHIN_MS = 500;
@@ -16,7 +16,8 @@ export interface MissedFolder {
 
 /** Finds the directories of a glob that came and went between two scans, by their parents' inotify events. */
 export class NewFolders {
-  readonly #mayHaveLogs: (folder: string) => boolean;
+  /** The next task of the entry replaces it. */
+  mayHaveLogs: (folder: string) => boolean;
   /** The directories that no scan has entered. `event` is the sequence number of the last event, and `atMs` when it was read. */
   readonly #present = new Map<string, { readonly event: number; readonly atMs: number }>();
   readonly #gone = new Map<string, MissedFolder & { readonly event: number }>();
@@ -28,12 +29,12 @@ export class NewFolders {
     | undefined;
 
   constructor(mayHaveLogs: (folder: string) => boolean) {
-    this.#mayHaveLogs = mayHaveLogs;
+    this.mayHaveLogs = mayHaveLogs;
   }
 
   /** `event` is the hint's sequence number in the name log. `atMs` is monotonic. */
   add(hint: Hint, { event, atMs }: { readonly event: number; readonly atMs: number }): void {
-    if (hint.kind !== "name" || hint.isFolder !== true || !this.#mayHaveLogs(hint.path)) return;
+    if (hint.kind !== "name" || hint.isFolder !== true || !this.mayHaveLogs(hint.path)) return;
     const { path, change, cookie } = hint;
     if (change === "deleted" || change === "moved-from") {
       const wasOverdue = atMs - (this.#present.get(path)?.atMs ?? atMs) >= ENTERED_WITHIN_MS;

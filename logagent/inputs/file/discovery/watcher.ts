@@ -3,12 +3,13 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
+import { type Inotify, type InotifyEvent, openInotify } from "../../../files/inotify.ts";
 import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { Subtrees } from "../../../files/subtrees.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
 import { HintRelays } from "./hint-relays.ts";
+import type { Hint, HintTarget } from "./hints.ts";
 import { OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
 
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
@@ -25,30 +26,6 @@ const REMOVALS_PER_READ = 1_000;
 
 /** The events of this many concurrent renames may be interleaved. */
 const RENAMES_MAX = 16;
-
-/** This name was added or removed. */
-export interface NameHint {
-  readonly kind: "name";
-  readonly path: string;
-  readonly change?: NameChange;
-  readonly isFolder?: boolean;
-  /** The same for both halves of a rename. A target that got the first half gets the second from any watched directory. */
-  readonly cookie?: number;
-}
-
-export type Hint =
-  | NameHint
-  /** The open file of this log has changed. */
-  | { readonly kind: "content"; readonly path: string }
-  /** Unknown names were added to or removed from this directory: its watch is new, or it has left its path. */
-  | { readonly kind: "names"; readonly path: string }
-  /** Any events may be missing at this point. */
-  | { readonly kind: "overflow" };
-
-/** Receives every hint for its directories in the kernel's order, including hints about unrelated files. */
-export interface HintTarget {
-  hint(hint: Hint): void;
-}
 
 interface Folder {
   readonly path: string;
@@ -300,6 +277,7 @@ export class Watcher {
 
   /** A watch stays on its inode, which a mount or an unmount may take from its path. A mount point may also be a log. */
   #followMounts(points: readonly string[], mounts: MountTable): void {
+    this.drain();
     const below = new Subtrees(points);
     const parents = new Set(points.map(dirname));
     for (const folder of this.#folders.values()) {

@@ -14,12 +14,16 @@ export const EXHAUSTED_MS = 10_000;
 const SPARE_FRACTION = 0.1;
 /** This fraction of the limit is set aside for small tasks while files take turns. Their short-lived logs can't wait behind thousands. */
 const SET_ASIDE_FRACTION = 1 / 16;
+/** With under this fraction of the limit left, deleted files don't stay open for their whole minute. */
+const NEAR_LIMIT_FRACTION = 1 / 16;
+/** They stay open for at least this long after their last write. */
+const SILENT_MS = 10_000;
 
 /** The cost of closing an open file. Times are monotonic milliseconds. */
 export type CloseCost =
   /** Closing loses nothing: the file is at its path, fully read and acknowledged. `sinceMs`: when it last grew. */
   | { readonly kind: "idle"; readonly sinceMs: number }
-  /** The file is rotated and drained. Only a search would find late writes. */
+  /** The file is rotated and drained. Only a search would find late writes. `sinceMs`: when it was last drained. */
   | { readonly kind: "lingering"; readonly sinceMs: number }
   /** Closing loses the read position. The file is at its path, so it is found again. `sinceMs`: when it was opened. */
   | { readonly kind: "busy"; readonly sinceMs: number }
@@ -39,8 +43,7 @@ export interface DescriptorHolder {
 }
 
 interface Task {
-  /** The number of its streams, except those of deleted files. */
-  readonly size: number;
+  readonly linkedCount: number;
 }
 
 interface Waiter {
@@ -66,6 +69,8 @@ export class DescriptorLimit {
   #loweredAtMs: number | undefined;
   #roomAtMs = Number.NEGATIVE_INFINITY;
   #granted = 0;
+  /** The files that were opened without a turn since the last `makeRoom`, and left few descriptors. */
+  #openedNearLimit = 0;
   /** Every waiter has a reserved descriptor, so a new request can skip the queue. */
   #areAllServed = true;
   #hasWarned = false;
@@ -109,7 +114,7 @@ export class DescriptorLimit {
 
   /** Call this before a task opens files. One that has grown gives back what is set aside. */
   review(task: Task): void {
-    if (task.size <= this.#aside) return;
+    if (task.linkedCount <= this.#aside) return;
     for (const [file, owner] of this.#ofSmallTasks) if (owner === task) this.#ofSmallTasks.delete(file);
   }
 
@@ -149,9 +154,11 @@ export class DescriptorLimit {
     return { [Symbol.dispose]: () => this.delete(holder) };
   }
 
-  /** Call this after `add`. The file of a small task takes no turns. */
+  /** Call this after `add`, when a task has opened the file. The file of a small task takes no turns. */
   assign(file: DescriptorHolder, task: Task): void {
     if (this.#mayUseAside(task)) this.#ofSmallTasks.set(file, task);
+    if (this.#queue.size === 0 && this.free < Math.floor(this.#limit * NEAR_LIMIT_FRACTION))
+      this.#openedNearLimit += 1;
   }
 
   /** Call this when a file was closed. */
@@ -175,11 +182,10 @@ export class DescriptorLimit {
       this.#loweredAtMs = undefined;
       this.#limit = this.limitMax;
     }
-    for (const file of this.#ofSmallTasks.keys()) if (isFinished(file)) this.#ofSmallTasks.delete(file);
-    if (this.#queue.size === 0 && this.#open.size <= this.#limit) {
-      this.#closeFinished(nowMs);
-      return;
-    }
+    for (const file of this.#ofSmallTasks.keys()) if (file.isDeleted) this.#ofSmallTasks.delete(file);
+    this.#closeAhead(this.#openedNearLimit, nowMs);
+    this.#openedNearLimit = 0;
+    if (this.#queue.size === 0 && this.#open.size <= this.#limit) return;
     this.#revokeStaleGrants(nowMs);
     if (this.#ofSmallTasks.size > this.#aside) this.#ofSmallTasks.clear();
     let count = this.#open.size + this.#keptFree - this.#limit;
@@ -188,24 +194,34 @@ export class DescriptorLimit {
     for (const { givesWaySinceMs } of this.#open) {
       if (givesWaySinceMs !== undefined && nowMs - givesWaySinceMs < TURN_MS) count -= 1;
     }
-    const staying = [...this.#open].filter(
-      (file) => file.givesWaySinceMs === undefined && !this.#ofSmallTasks.has(file),
-    );
     const turnMs = Math.max(TURN_MS, this.#open.size * TURN_PER_FILE_MS);
     let others = 0;
-    for (const file of filesToClose(staying, { count, nowMs, turnMs })) {
+    for (const file of filesToClose(this.#staying, { count, nowMs, turnMs })) {
       if (file.closeCost.kind !== "idle") others += 1;
       if (others > LEAVING_AT_ONCE_MAX) return;
       file.givesWaySinceMs = nowMs;
     }
   }
 
-  /** Deleted files stay open for a minute. They make way early, because a new file may not outlive a wait for its turn. */
-  #closeFinished(nowMs: number): void {
-    const count = this.#open.size + Math.floor(this.#limit * SET_ASIDE_FRACTION) - this.#limit;
-    if (count <= 0) return;
-    for (const file of filesToClose(this.#open.values().filter(isFinished), { count, nowMs }))
-      file.givesWaySinceMs ??= nowMs;
+  /**
+   * A new file may not outlive a wait for its turn. So each one that opens near the limit makes room for the next: a silent deleted
+   * file closes, or an idle one if files have had to take turns before.
+   */
+  #closeAhead(count: number, nowMs: number): void {
+    if (count === 0) return;
+    const mayClose = ({ closeCost, isDeleted }: DescriptorHolder) =>
+      closeCost.kind === "lingering"
+        ? isDeleted === true && nowMs - closeCost.sinceMs >= SILENT_MS
+        : closeCost.kind === "idle" && this.#hasWarned;
+    for (const file of filesToClose(this.#staying.filter(mayClose), { count, nowMs }))
+      file.givesWaySinceMs = nowMs;
+  }
+
+  /** The open files that can be asked to close. */
+  get #staying(): readonly DescriptorHolder[] {
+    return [...this.#open].filter(
+      (file) => file.givesWaySinceMs === undefined && !this.#ofSmallTasks.has(file),
+    );
   }
 
   get #aside(): number {
@@ -221,8 +237,8 @@ export class DescriptorLimit {
     return this.#queue.size === 0 ? 0 : this.#unusedAside;
   }
 
-  #mayUseAside({ size }: Task): boolean {
-    return size <= this.#aside && this.#unusedAside > 0;
+  #mayUseAside({ linkedCount }: Task): boolean {
+    return linkedCount <= this.#aside && this.#unusedAside > 0;
   }
 
   #grant(waiters: Iterable<Waiter>, nowMs: number): void {
@@ -269,11 +285,6 @@ export function filesToClose<File extends Pick<DescriptorHolder, "closeCost">>(
   });
   leaving.sort((a, b) => a.rank - b.rank || a.sinceMs - b.sinceMs);
   return leaving.slice(0, count).map(({ file }) => file);
-}
-
-/** Whether it is deleted and shipped, and stays open only for a late write. */
-function isFinished(file: DescriptorHolder): boolean {
-  return file.isDeleted === true && file.closeCost.kind === "lingering";
 }
 
 function isAsking({ askedAtMs }: Waiter, nowMs: number): boolean {

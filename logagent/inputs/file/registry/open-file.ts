@@ -235,7 +235,8 @@ export class OpenFile implements DescriptorHolder {
     if (isLeaving || !isOpen || this.eviction !== undefined) return { kind: "bound" };
     // An unreadable file may have another stream, whatever its size.
     const isAtEnd = shipment === undefined && this.isShipped && this.failedReads === 0;
-    if (state === "lingering" && isAtEnd) return { kind: "lingering", sinceMs };
+    if (state === "lingering" && isAtEnd)
+      return { kind: "lingering", sinceMs: Math.max(sinceMs, this.grownAtMs) };
     if (!isActive || this.isDeleted) return { kind: "bound" };
     // A stat does not show text that is written over preallocated zeros.
     return isAtEnd && this.#paddedTo === undefined

@@ -37,7 +37,7 @@ export function takeHeldFiles(held: HeldFiles, streams: Streams): void {
       else {
         held.take(file);
         resumeDeleted(file, checkpoint, streams);
-        // A known file is older than the task's events, so a new file that they show is another one.
+        // The events no longer track a known file, so one that they show as deleted is another.
         if (known === undefined && !file.wasKnown) explainDeletion(file.logPath, streams);
       }
     }
@@ -73,9 +73,10 @@ function abandon(
   held: HeldFiles,
   { checkpoints, onMissing }: Pick<TailDeps, "checkpoints" | "onMissing">,
 ): void {
-  const { nlink, size } = fstatSync(file.fd);
+  const isUnknown = !isFinished(file) && checkpointOfHeld(file, checkpoints) === undefined;
+  const stats = isUnknown ? fstatSync(file.fd) : undefined;
   const cause = "possible loss (deleted during a hand-over, and no task has taken it)";
-  if (nlink === 0 && size > 0 && !isFinished(file) && checkpointOfHeld(file, checkpoints) === undefined)
+  if (stats?.nlink === 0 && stats.size > 0)
     onMissing?.({ ...file.owner, fate: "possibly-lost", path: file.logPath, cause });
   held.release(file);
 }

@@ -28,10 +28,11 @@ import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import type { NameEvents } from "../discovery/hint-relays.ts";
+import type { Hint } from "../discovery/hints.ts";
 import { type NameLog, TRACKED_FILES_MAX, type TrackedFile } from "../discovery/name-log.ts";
 import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
-import type { Hint } from "../discovery/watcher.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -60,16 +61,24 @@ export class NameEvidence {
   /** The new rotated files of this scan that no event has led to. */
   #foundBySearch: readonly FoundFile[] = [];
   #missedFiles = 0;
+  /** The number of the last event before the task began to stop. Later files are left to the next task. */
+  #lastOwnEvent = Number.POSITIVE_INFINITY;
   /** Monotonic. */
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
   constructor(streams: Streams, pattern: GlobMatcher) {
-    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder, { anyDepth: true }).length > 0);
+    const mayHaveLogs = (folder: string) => pattern.logsIn(folder, { anyDepth: true }).length > 0;
+    this.#newFolders = streams.watches?.inherited?.newFolders ?? new NewFolders(mayHaveLogs);
+    this.#newFolders.mayHaveLogs = mayHaveLogs;
     this.#pattern = pattern;
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
     this.#containers = new MissedContainers(streams);
+  }
+
+  get events(): NameEvents {
+    return { names: this.#log, newFolders: this.#newFolders };
   }
 
   /** Whether a file from before the last scan is not accounted for. */
@@ -154,10 +163,18 @@ export class NameEvidence {
     if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
   }
 
-  /** Call this while the task still has its watches. The next task has only the checkpoints. */
+  /** Call this while the task still has its watches. The next run has only the checkpoints. */
   beforeStop(): void {
     this.#drain();
     for (const file of [...this.#log.files]) if (file.state === "named") this.#follow(file);
+    this.#lastOwnEvent = this.#log.events;
+    this.#reportMissed(({ state }) => state === "deleted");
+  }
+
+  /** Call this if a stopped task has kept its watches, and no task follows. */
+  reportDeleted(): void {
+    this.#drain();
+    this.#reportMissedFolders([]);
     this.#reportMissed(({ state }) => state === "deleted");
   }
 
@@ -166,12 +183,13 @@ export class NameEvidence {
     return this.#log.files.values().some((file) => file.arrival !== "earlier" && needsSearch(file));
   }
 
-  /** Call this after the task's last scan. No later task knows of the files that are left. */
+  /** Call this after the task's last scan. It reports the files from before the stop that are left. */
   afterStop(): void {
     for (const path of this.#containers.take({ mayWait: false })) this.#recordLoss(path);
     this.#reportMissedFolders([]);
     this.#reportMissed(
-      ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
+      ({ state, path, logPath, firstEvent }) =>
+        firstEvent <= this.#lastOwnEvent && (state !== "unsure" || path !== logPath || !mayExist(path)),
     );
   }
 

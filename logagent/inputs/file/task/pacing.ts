@@ -6,7 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type ContainerFormat, containerFormat } from "../../../../conf/collect/containers.ts";
 import type { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
-import type { NameHint } from "../discovery/watcher.ts";
+import type { NameHint } from "../discovery/hints.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_IDLE_MS, POLL_MS } from "../registry/poll-schedule.ts";
 

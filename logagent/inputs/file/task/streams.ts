@@ -58,7 +58,8 @@ export class Streams {
     this.context = context;
     this.archives = new HeldArchives(context);
     this.watches = watches;
-    this.names = new NameLog((path) => isLogPath(path, context));
+    const isLog = (path: string) => isLogPath(path, context);
+    this.names = Object.assign(watches?.inherited?.names ?? new NameLog(isLog), { isLog });
     this.watched = new WatchList(context, watches);
     this.quiet = new QuietFiles(deps.clock, this.watched, context.pacing.everyMs);
     this.#ackOptions = {
@@ -80,8 +81,8 @@ export class Streams {
     return this.#all.values();
   }
 
-  /** Leaves out the streams of deleted files. */
-  get size(): number {
+  /** The number of streams, except those of deleted files. */
+  get linkedCount(): number {
     return this.#all.size - this.#unlinked.size;
   }
 
@@ -242,7 +243,11 @@ export class Streams {
       this.#files.get(stream)?.pollAt(0);
       if (stream.cursor?.acks.isSettled === false) flush.hurry();
     }
-    stream.moveTo(location, deps.clock.monotonicMs());
+    this.#locate(stream, location, deps.clock.monotonicMs());
+  }
+
+  #locate(stream: Stream, location: Location, atMs: number): void {
+    stream.moveTo(location, atMs);
     if (location === "unlinked") this.#unlinked.add(stream);
     else this.#unlinked.delete(stream);
   }
@@ -279,7 +284,7 @@ export class Streams {
     const { isMatched, age, isLeaving } = before;
     const pendingSearch = before.pendingSearch && { ...before.pendingSearch, formerHead: NO_BYTES };
     Object.assign(stream, { isMatched, age, isLeaving, pendingSearch });
-    stream.moveTo(before.location, before.movedAtMs ?? 0);
+    this.#locate(stream, before.location, before.movedAtMs ?? 0);
     before.path.insertAfter(before, stream);
     if (before.checkpoint === undefined) this.remove(before);
     else {

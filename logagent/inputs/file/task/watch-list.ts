@@ -7,6 +7,7 @@ import { rotatedMatcher } from "../../../files/glob-walk.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { FOLDER_SETTLED_MS, statOf } from "../../../files/stat.ts";
 import type { FileWatch, FileWatches } from "../discovery/file-watches.ts";
+import type { NameEvents } from "../discovery/hint-relays.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { COPY_FOLDERS_MAX, OWN_FOLDERS_MAX } from "../discovery/watch-limits.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -22,6 +23,8 @@ const WRITTEN_MS = 30_000;
 /** A task's view of the {@link Watcher}. */
 export interface TaskWatches {
   readonly files: FileWatches;
+  /** Those of the entry's previous task. */
+  readonly inherited?: NameEvents | undefined;
   /** The watch of a file has ended. */
   onEnd(file: OpenFile, cause: "changed" | "revoked"): void;
   enter(folder: string): void;

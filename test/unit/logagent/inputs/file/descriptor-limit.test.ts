@@ -67,7 +67,7 @@ suite("DescriptorLimit", () => {
     const limit = new DescriptorLimit(32, () => true);
     const files = Array.from({ length: 30 }, (_, at) => new Held(`f${at}`, { kind: "idle", sinceMs: at }));
     holdAll(limit, files);
-    for (const file of files) limit.assign(file, { size: 1 });
+    for (const file of files) limit.assign(file, { linkedCount: 1 });
     for (const key of ["a", "b", "c"]) limit.mayOpen(key, 0);
     limit.makeRoom(0);
     assert.deepEqual(leaving(files), ["f2"]);

@@ -21,13 +21,9 @@ import { systemClock as clock } from "../../../../../base/async/clock.ts";
 import { garbageCollector } from "../../../../../base/runtime/v8.ts";
 import { openInotify as openKernelInotify } from "../../../../../logagent/files/inotify.ts";
 import { MountTable } from "../../../../../logagent/files/mounts.ts";
+import type { Hint, NameHint } from "../../../../../logagent/inputs/file/discovery/hints.ts";
 import { OWN_FOLDERS_MAX } from "../../../../../logagent/inputs/file/discovery/watch-limits.ts";
-import {
-  type Hint,
-  type NameHint,
-  Watcher,
-  type WatcherOptions,
-} from "../../../../../logagent/inputs/file/discovery/watcher.ts";
+import { Watcher, type WatcherOptions } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { eventually, until } from "../../../../support/process.ts";
 
