@@ -5,7 +5,6 @@ import type { Operation } from "../scenario.ts";
 import {
   ackAll,
   append,
-  clockBack,
   copytruncate,
   knownFault,
   longLine,
@@ -19,21 +18,6 @@ const delivery = "exactly-once";
 const blind: Operation[] = [{ op: "brokers down" }, { op: "lose data" }];
 
 suite("not yet true after the data directory is lost during an outage", () => {
-  knownFault(
-    "a symlink's earlier target is shipped if the clock was set back",
-    "a file that can be found is shipped",
-    "The position's mtime is later than that of the newer target, so the merge reports a possible loss and drops the target's checkpoint.",
-    {
-      delivery,
-      glob: "current",
-      ops: [
-        ...[{ ...append, log: "current" }, clockBack, poll, ackAll],
-        ...[rotate, append].map((op) => ({ ...op, log: "current" })),
-        ...[...blind, poll, { ...rotate, log: "current" }],
-      ],
-    },
-  );
-
   knownFault(
     "the lost range is right if the file was truncated before the start, outgrew its position, and is truncated again",
     "seen bytes are shipped or in a loss record",

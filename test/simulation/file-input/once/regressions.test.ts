@@ -6,6 +6,7 @@ import {
   ackAll,
   append,
   assertHolds,
+  clockBack,
   copytruncate,
   poll,
   rotate,
@@ -227,4 +228,15 @@ test("the gap of a rejection that was never committed closes when its lines are 
     delivery: "exactly-once",
     barriers: "periodic",
     ops: [append, poll, { op: "reject" }, { op: "crash" }],
+  }));
+
+test("a symlink's earlier target is shipped if the clock was set back, and the data directory is lost during an outage", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "current",
+    ops: [
+      ...[{ ...append, log: "current" }, clockBack, poll, ackAll],
+      ...[rotate, append].map((op) => ({ ...op, log: "current" })),
+      ...[down, loseData, poll, { ...rotate, log: "current" }],
+    ],
   }));
