@@ -141,6 +141,11 @@ export function unambiguousActivePaths(path: string): readonly string[] {
   return unambiguousActiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
+/** The other paths in its directory that an archive or a rotated file may have been written at. */
+export function formerPaths(path: string): readonly string[] {
+  return [uncompressedPath(path), ...unambiguousActivePaths(path)].filter((log) => log !== path);
+}
+
 /** The lookup keys for the rotated files of the log at `path`. A key matches a name's `original` or `wildcard`. */
 export function keysOfLog(path: string): readonly string[] {
   const name = nameOf(path);

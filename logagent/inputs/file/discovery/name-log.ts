@@ -4,6 +4,7 @@
 import { basename, dirname, join } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import {
+  formerPaths,
   isCompressedName,
   isNamedAfter,
   unambiguousActivePaths,
@@ -253,8 +254,8 @@ export class NameLog {
   #track(path: string, arrival: TrackedFile["arrival"]): TrackedFile | undefined {
     // A file that is created beside a departed log's successor may be a copy of that successor.
     if (this.#departed.size > 0 && arrival !== "earlier")
-      for (const log of [uncompressedPath(path), ...unambiguousActivePaths(path)])
-        if (log !== path && (arrival === "renamed" || !this.#byPath.has(log))) this.#departed.delete(log);
+      for (const log of formerPaths(path))
+        if (arrival === "renamed" || !this.#byPath.has(log)) this.#departed.delete(log);
     if (isCompressedName(path)) {
       this.#noteArchive(path, arrival);
       return undefined;

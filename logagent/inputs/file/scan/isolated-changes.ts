@@ -4,10 +4,9 @@
 import { dirname } from "node:path";
 import {
   FOLDER_DATE,
+  formerPaths,
   isCompressedName,
   isNamedAfter,
-  unambiguousActivePaths,
-  uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { fileKeyOf } from "../../../files/times.ts";
@@ -47,9 +46,7 @@ export async function mayHaveRotatedFiles(
 ): Promise<boolean> {
   if (newFolders.length > CHANGES_MAX) return true;
   const isRotated = ({ path }: { readonly path: string }) =>
-    [uncompressedPath(path), ...unambiguousActivePaths(path)].some(
-      (log) => log !== path && context.matches(log),
-    );
+    formerPaths(path).some((log) => context.matches(log));
   for (const folder of newFolders)
     if ((await context.deps.scans.folders.list(folder)).files.values().some(isRotated)) return true;
   return false;
