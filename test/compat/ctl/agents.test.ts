@@ -93,7 +93,9 @@ for (const [name, start] of Object.entries(STORES)) {
       });
       const { stdout } = await logctl(["agents"], { endpoint });
       assert.match(stdout.toString(), /revision \d+: entry 2 .*zone/);
+      // The agent skips a value that is replaced before it has read it.
       await client.put(CONFIG_KEY, before, { signal });
+      await eventually(async () => assert.equal((await agents())[0].status.config.warnings, undefined));
     });
 
     test("put rejects a config that the agent would reject, unless --force is given", async () => {
