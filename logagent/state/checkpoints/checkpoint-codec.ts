@@ -8,7 +8,7 @@ import {
   type RemovedTotals,
   shortAccount,
 } from "./account.ts";
-import { type Checkpoint, type FileIdentity, isDone, type Lifecycle, type LossReason } from "./checkpoint.ts";
+import type { Checkpoint, FileIdentity, Lifecycle, LossReason } from "./checkpoint.ts";
 import type { Tombstone } from "./tombstones.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
@@ -41,14 +41,23 @@ interface Header {
 /** Lines encoded between yields to the event loop. */
 const LINES_PER_STEP = 250;
 const BUFFERS_KEPT_MAX = 8;
+/** They take about 5 MB. */
+const LINES_KEPT_MAX = 10_000;
 
-/** Content in which some checkpoints are already encoded. */
-type Snapshot = Omit<CheckpointContent, "files"> & { readonly files: readonly (Checkpoint | string)[] };
+/** One version of a checkpoint. Exactly-once delivery replaces its stamps without telling the store, so they are compared. */
+interface Line {
+  /** A copy of the checkpoint, until it is encoded. */
+  content: Checkpoint | string;
+  readonly mirrored: Checkpoint["mirrored"];
+  readonly committed: Checkpoint["committed"];
+}
+
+type Snapshot = Omit<CheckpointContent, "files"> & { readonly files: readonly Line[] };
 
 /** What one write leaves for the next. */
 export interface EncodingCache {
-  /** The lines of finished checkpoints, the majority on a host with short-lived logs. Delete the line of a checkpoint that changes. */
-  lines: WeakMap<Checkpoint, string>;
+  /** The lines of fully shipped files, so that a write encodes only what has changed. Delete the line of a checkpoint that changes. */
+  lines: WeakMap<Checkpoint, Line>;
   /** The buffers of the first steps. A new one for each write would stay allocated until a full garbage collection. */
   readonly buffers: Buffer[];
 }
@@ -62,19 +71,22 @@ export function snapshotOf(
   content: Omit<CheckpointContent, "files"> & { readonly files: Iterable<Checkpoint> },
   { lines }: Pick<EncodingCache, "lines"> = newEncodingCache(),
 ): Snapshot {
-  const files: (Checkpoint | string)[] = [];
+  const files: Line[] = [];
   let encoded = 0;
   for (const checkpoint of content.files) {
-    // Exactly-once delivery stamps its checkpoints without telling the store.
-    const isFinished = isDone(checkpoint) && (checkpoint.mirrored ?? checkpoint.committed) === undefined;
-    if (!isFinished) lines.delete(checkpoint);
+    const { mirrored, committed, account, offset, seen } = checkpoint;
     let line = lines.get(checkpoint);
-    if (line === undefined && encoded++ < LINES_PER_STEP) {
-      line = encodeCheckpoint(checkpoint);
-      if (isFinished) lines.set(checkpoint, line);
+    if (line === undefined || line.mirrored !== mirrored || line.committed !== committed) {
+      // The other nested fields are replaced, never mutated.
+      const content =
+        encoded++ < LINES_PER_STEP
+          ? encodeCheckpoint(checkpoint)
+          : { ...checkpoint, account: { ...account } };
+      line = { content, mirrored, committed };
+      // A shipment counts its bytes in the account without telling the store.
+      if (offset >= seen && files.length < LINES_KEPT_MAX) lines.set(checkpoint, line);
     }
-    // The other nested fields are replaced, never mutated.
-    files.push(line ?? { ...checkpoint, account: { ...checkpoint.account } });
+    files.push(line);
   }
   return { ...content, files, entries: new Map(content.entries), removed: { ...content.removed } };
 }
@@ -97,8 +109,7 @@ export function* encodeInSteps(
   };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
-    const some = files.slice(from, from + LINES_PER_STEP);
-    const lines = some.map((one) => (typeof one === "string" ? one : encodeCheckpoint(one)));
+    const lines = files.slice(from, from + LINES_PER_STEP).map(textOf);
     const step = from / LINES_PER_STEP;
     const allocate = (size: number) => {
       if (step >= BUFFERS_KEPT_MAX) return Buffer.allocUnsafe(size);
@@ -112,6 +123,11 @@ export function* encodeInSteps(
   const crc = parts.reduce((sum, part) => crc32(part, sum), 0);
   const header: Header = { format: FORMAT, version: CHECKPOINT_VERSION, crc32: crc, isClosed };
   return [linesOf([JSON.stringify(header)]), ...parts];
+}
+
+function textOf(line: Line): string {
+  if (typeof line.content !== "string") line.content = encodeCheckpoint(line.content);
+  return line.content;
 }
 
 function linesOf(lines: readonly string[], allocate: (size: number) => Buffer = Buffer.allocUnsafe): Buffer {

@@ -4,7 +4,11 @@ import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runAtOnce } from "../../../base/async/steps.ts";
-import { decodeCheckpoints, encodeInSteps } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
+import {
+  decodeCheckpoints,
+  encodeInSteps,
+  snapshotOf,
+} from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { dataPath } from "../../../logagent/state/data-files.ts";
 import { type Release, releasesFrom, VERSIONS } from "../../integration/upgrade/fixture.ts";
@@ -65,7 +69,7 @@ async function rollBackTo(commit: Release): Promise<void> {
   await ship("second");
   // Stands for any optional field that a later version adds.
   const files = stored().files.map((checkpoint) => ({ ...checkpoint, laterFieldMs: 1234.5 }));
-  writeFileSync(file, Buffer.concat(runAtOnce(encodeInSteps({ ...stored(), files }))));
+  writeFileSync(file, Buffer.concat(runAtOnce(encodeInSteps(snapshotOf({ ...stored(), files })))));
   const newFields = () =>
     stored().files.map((one) => [one.id, one.startedAtMs, "laterFieldMs" in one && one.laterFieldMs]);
   const [fields, today] = [newFields(), await audit()];

@@ -6,6 +6,7 @@ import { decodePosition, encodeFile } from "../../../../../logagent/exactly-once
 import {
   decodeCheckpoints,
   encodeInSteps,
+  snapshotOf,
 } from "../../../../../logagent/state/checkpoints/checkpoint-codec.ts";
 
 const REQUIRED = {
@@ -74,7 +75,7 @@ suite("the checkpoint codec", () => {
           content.files.map(({ account: _, ...checkpoint }) => checkpoint),
           [inMemory],
         );
-        const lines = Buffer.concat(runAtOnce(encodeInSteps(content)))
+        const lines = Buffer.concat(runAtOnce(encodeInSteps(snapshotOf(content))))
           .toString()
           .split("\n");
         assert.deepEqual(JSON.parse(lines[3] ?? ""), { ...stored, account: ACCOUNT });

@@ -154,6 +154,44 @@ suite("checkpoints on disk", () => {
       assert.equal([...(await open()).all()][0]?.id, checkpoint.id);
     });
 
+    test("a write encodes only the checkpoints that have changed, in a store of any size", async (context) => {
+      const store = await open();
+      const all = Array.from({ length: 600 }, (_, index) =>
+        store.create({ ...fields(`/var/log/${index}`, BigInt(index)), offset: 0, seen: 0 }),
+      );
+      await store.persisted();
+      const stringify = context.mock.method(JSON, "stringify");
+      const last = all.at(-1) ?? assert.fail();
+      store.update(last, { topic: "other" });
+      await store.persisted();
+      const encoded = stringify.mock.calls.flatMap(({ arguments: [value] }) => value?.id ?? []);
+      assert.deepEqual(encoded, [last.id]);
+      const topics = [...(await open()).all()].map(({ topic }) => topic);
+      assert.deepEqual(topics, [...Array.from({ length: 599 }, () => "t"), "other"]);
+    });
+
+    test("writes the changes that exactly-once delivery and shipments make without telling the store", async () => {
+      const store = await open();
+      const shipped = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0 });
+      const behind = store.create({ ...fields("/var/log/b", 8n), offset: 0, seen: 3 });
+      const writtenAfter = async (change: () => void) => {
+        await store.persisted();
+        change();
+        store.markApplied("/var/log/*");
+        await store.persisted();
+        return [...(await open()).all()];
+      };
+      const [stamped] = await writtenAfter(() => Object.assign(shipped, { mirrored: { writer: 1 } }));
+      assert.deepEqual(stamped?.mirrored, { writer: 1 });
+      const committed = { identity: "host", serial: 1 };
+      assert.deepEqual(
+        (await writtenAfter(() => Object.assign(shipped, { committed })))[0]?.committed,
+        committed,
+      );
+      const [, read] = await writtenAfter(() => Object.assign(behind.account, { read: 3 }));
+      assert.equal(read?.account.read, 3);
+    });
+
     test("renewIds() remembers the IDs that have shipped something, however many others follow", async () => {
       const store = await open();
       const checkpoint = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0 });
