@@ -401,11 +401,13 @@ export class Tailer {
   }
 
   #nextInSeries(file: OpenFile): OpenFile | undefined {
-    const { series } = this.#streams;
+    const { series, polls } = this.#streams;
     const nowMs = this.#context.deps.clock.monotonicMs();
     const end = series.endOf(file, nowMs);
     if (end !== undefined) this.#streams.dispatch(file.checkpoint, { kind: "ended", ...end });
-    return series.reachedEnd(file, nowMs);
+    const next = series.reachedEnd(file, nowMs);
+    // New files wait for the same poll, so that they share one write of their IDs.
+    return next?.awaitsFirstPoll === true && !polls.isDue(next, nowMs) ? undefined : next;
   }
 
   #nextToRead(file: OpenFile): OpenFile | undefined {

@@ -189,6 +189,10 @@ export class OpenFile implements DescriptorHolder {
     return this.#paddedTo !== undefined && !this.#writtenEnd.isSettled;
   }
 
+  get awaitsFirstPoll(): boolean {
+    return this.#polledAtMs === Number.NEGATIVE_INFINITY;
+  }
+
   /** Whether it has bytes that were not searched for lines yet. */
   get hasUnread(): boolean {
     return this.size > this.cursor.readTo;

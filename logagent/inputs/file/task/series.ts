@@ -223,7 +223,7 @@ function isReused({ hasWeekday, file }: Member): boolean {
 function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void {
   const before = member.before?.file;
   member.isWaiting = before !== undefined && (!isFirst || isReused(member));
-  if (member.isWaiting && before?.failedReads === 0) before.pollAt(0);
+  if (member.isWaiting && before?.failedReads === 0 && !before.awaitsFirstPoll) before.pollAt(0);
 }
 
 /** If all files of a series wait for each other, the one with the oldest mtime goes first. */

@@ -217,6 +217,21 @@ suite("a file task with a flush interval", () => {
     assert.ok(agent.has("short-lived"));
   });
 
+  test("reads numbered new logs at the same flush time, so that they share one write of their IDs", async () => {
+    await using agent = await steady({ neighbors: ["busy.log"] });
+    const names = numbered(4, (index) => `job-${index + 1}.log`);
+    for (const name of names) {
+      writeFileSync(agent.fixture.path(name), `${name}\n`);
+      await agent.run(150);
+    }
+    assert.deepEqual(names.filter(agent.has), []);
+    await agent.untilNextSecond(200);
+    assert.deepEqual(
+      agent.fixture.sink.lines().filter((line) => line.startsWith("job")),
+      names,
+    );
+  });
+
   test("ships the waiting lines when it stops", async () => {
     await using agent = await steady();
     appendFileSync(agent.log, "last words\n");
