@@ -38,7 +38,7 @@ export function realPathOf(path: string): string | undefined {
  * A string that changes when a name is added to or removed from a directory. Undefined if one is missing or changed too
  * recently.
  */
-export function foldersStamp(folders: readonly string[], wallMs: number): string | undefined {
+export function foldersStamp(folders: Iterable<string>, wallMs: number): string | undefined {
   let stamp = "";
   for (const folder of folders) {
     const stats = statOf(folder);

@@ -86,10 +86,10 @@ export class TailSource {
   }
 
   /** The folders that would show a new file as of the last scan, and then those that would show a copy. */
-  get folders(): readonly string[] {
+  get folders(): readonly ReadonlySet<string>[] {
     const usual = this.streams.watched.folders(this.#scanner.planner.folders);
     const renamedTo = this.streams.names.folders;
-    return renamedTo.length === 0 ? usual : [...new Set([...usual, ...renamedTo])];
+    return renamedTo.length === 0 ? usual : [...usual, new Set(renamedTo)];
   }
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
@@ -124,6 +124,7 @@ export class TailSource {
     const { deps, pacing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
     this.#scanner.evidence.add(hint);
+    this.#scanner.planner.neighbors.add(hint);
     switch (hint.kind) {
       case "content": {
         const files = this.streams.filesAt(hint.path).filter((file) => pacing.written(file, nowMs));
@@ -139,7 +140,7 @@ export class TailSource {
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||
           this.#scanner.planner.pattern.mayMatch(hint.path, hint.isFolder) ||
-          (hint.isFolder === true && this.#scanner.planner.folders.includes(hint.path));
+          (hint.isFolder === true && this.#scanner.planner.folders.has(hint.path));
         return (mayBeLog && this.#hurryScanOf(hint.path, dirname(hint.path))) || isPolled;
       }
       case "overflow":
@@ -343,7 +344,7 @@ export class TailSource {
 
   /** Returns false, and does nothing, if the folder is watched only for copies. */
   #hurryScanOf(changed: string, folder: string): boolean {
-    if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.includes(folder))
+    if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.has(folder))
       return false;
     if (this.#withoutFilesSinceMs === undefined || this.isWatched) this.#context.timing.hinted(changed);
     else this.#context.timing.hurry();

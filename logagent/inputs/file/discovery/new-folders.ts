@@ -63,14 +63,12 @@ export class NewFolders {
   }
 
   /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */
-  takeMissed(entered: readonly string[], scannedEvents: number): readonly MissedFolder[] {
+  takeMissed(entered: ReadonlySet<string>, scannedEvents: number): readonly MissedFolder[] {
     this.#renamed.clear();
-    const setOf = memoize((folders: readonly string[]) => new Set(folders));
-    const wasEntered = (path: string) => setOf(entered).has(path);
     for (const [path, { event }] of this.#present)
-      if (event <= scannedEvents || wasEntered(path)) this.#present.delete(path);
+      if (event <= scannedEvents || entered.has(path)) this.#present.delete(path);
     const missed = [...this.#gone.values()].filter(
-      ({ path, event }) => event <= scannedEvents || !wasEntered(path),
+      ({ path, event }) => event <= scannedEvents || !entered.has(path),
     );
     this.#gone.clear();
     return missed;

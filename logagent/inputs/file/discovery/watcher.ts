@@ -37,6 +37,16 @@ interface Folder {
   coverage?: { readonly isComplete: boolean; readonly mounts: number } | undefined;
 }
 
+/** The directories of one target. */
+interface Subscription {
+  /** Those that it gets hints for. */
+  readonly paths: Set<string>;
+  /** The argument of its last `watch()`. */
+  wanted: readonly ReadonlySet<string>[];
+  /** Those that may lack their watch, or may be unwanted. */
+  readonly unchecked: Set<string>;
+}
+
 export interface WatcherOptions {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -57,7 +67,7 @@ export class Watcher {
   #inotify: Inotify | undefined;
   #mountEvents: Disposable | undefined;
   readonly #folders = new Map<string, Folder>();
-  readonly #ofTarget = new Map<HintTarget, Set<string>>();
+  readonly #ofTarget = new Map<HintTarget, Subscription>();
   /** The targets whose directories did not fit into the shared limit. */
   readonly #refused = new WeakSet<HintTarget>();
   /** By watch descriptor. Several paths may lead to one directory. */
@@ -122,33 +132,51 @@ export class Watcher {
 
   /** Call this before a scan looks into a directory. That also moves the watch, if another directory has taken the path. */
   enter(target: HintTarget, path: string): void {
-    const paths = this.#ofTarget.get(target);
+    const paths = this.#ofTarget.get(target)?.paths;
     if (paths === undefined) return;
     const mayShare = !this.#refused.has(target) && this.#folders.size < this.#foldersMax;
     if (paths.size < OWN_FOLDERS_MAX || paths.has(path) || mayShare) this.#start(this.#join(target, path));
   }
 
+  /** Call this for a directory that was removed from a set that `watch()` has got. */
+  exit(target: HintTarget, path: string): void {
+    this.#ofTarget.get(target)?.unchecked.add(path);
+  }
+
   /** Whether the target may watch all these directories. If not, it must keep to OWN_FOLDERS_MAX, so that another target can fit. */
-  admits(target: HintTarget, paths: readonly string[]): boolean {
-    const added = () => paths.filter((path) => !this.#folders.has(path)).length;
-    const fits = paths.length <= OWN_FOLDERS_MAX || this.#folders.size + added() <= this.#foldersMax;
+  admits(target: HintTarget, paths: ReadonlySet<string>): boolean {
+    const fits =
+      paths.size <= OWN_FOLDERS_MAX ||
+      this.#folders.size + paths.difference(this.#folders).size <= this.#foldersMax;
     if (fits) this.#refused.delete(target);
     else this.#refused.add(target);
     return fits;
   }
 
-  /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
-  watch(target: HintTarget, wanted: readonly string[]): void {
-    const paths = getOrCompute(this.#ofTarget, target, () => new Set());
-    for (const path of wanted) {
+  /**
+   * Sets the directories that `target` gets hints for, and retries those that could not be watched before. A set that the last call
+   * had too is not read again, so its changes need `enter()` and `exit()`.
+   */
+  watch(target: HintTarget, wanted: readonly ReadonlySet<string>[]): void {
+    const subscription = getOrCompute(this.#ofTarget, target, newSubscription);
+    const { paths, unchecked, wanted: before } = subscription;
+    subscription.wanted = wanted;
+    if (wanted !== before)
+      for (const set of new Set(before).symmetricDifference(new Set(wanted)))
+        for (const path of set) unchecked.add(path);
+    if (unchecked.size === 0) return;
+    const isWanted = (path: string) => wanted.some((set) => set.has(path));
+    const { kept = [], dropped = [] } = Object.groupBy(unchecked, (path) =>
+      isWanted(path) ? "kept" : "dropped",
+    );
+    for (const path of kept) {
       const isNew = !paths.has(path);
-      if (!isNew && this.#folders.get(path)?.watch !== undefined) continue;
       const folder = this.#join(target, path);
-      if (isNew && folder.watch !== undefined) target.hint({ kind: "names", path });
-      else if (this.#start(folder)) target.hint({ kind: "names", path });
+      const isMissingEvents = folder.watch === undefined ? this.#start(folder) : isNew;
+      if (isMissingEvents) target.hint({ kind: "names", path });
+      if (folder.watch !== undefined) unchecked.delete(path);
     }
-    if (paths.size <= wanted.length) return;
-    for (const [at, path] of [...paths.difference(new Set(wanted))].entries()) {
+    for (const [at, path] of dropped.entries()) {
       this.#leave(target, path);
       if ((at + 1) % REMOVALS_PER_READ === 0) this.drain();
     }
@@ -158,16 +186,16 @@ export class Watcher {
   forget(target: HintTarget): void {
     // A rename that is read meanwhile makes it join another directory.
     do this.watch(target, []);
-    while (this.#ofTarget.get(target)?.size !== 0);
+    while (this.#ofTarget.get(target)?.paths.size !== 0);
     this.#ofTarget.delete(target);
   }
 
   /** Gives the directories of one target to another, which must have none. */
   transfer(from: HintTarget, to: HintTarget): void {
-    const paths = this.#ofTarget.get(from) ?? new Set<string>();
+    const subscription = this.#ofTarget.get(from) ?? newSubscription();
     this.#ofTarget.delete(from);
-    this.#ofTarget.set(to, paths);
-    for (const path of paths) this.#folders.get(path)?.targets.add(to).delete(from);
+    this.#ofTarget.set(to, subscription);
+    for (const path of subscription.paths) this.#folders.get(path)?.targets.add(to).delete(from);
   }
 
   /** Whether the target gets a hint for each change of the names in these directories. */
@@ -192,13 +220,17 @@ export class Watcher {
   #join(target: HintTarget, path: string): Folder {
     const folder = getOrCompute(this.#folders, path, () => ({ path, targets: new Set<HintTarget>() }));
     folder.targets.add(target);
-    this.#ofTarget.get(target)?.add(path);
+    const subscription = this.#ofTarget.get(target);
+    subscription?.paths.add(path);
+    subscription?.unchecked.add(path);
     return folder;
   }
 
   #leave(target: HintTarget, path: string): void {
     const folder = this.#folders.get(path);
-    this.#ofTarget.get(target)?.delete(path);
+    const subscription = this.#ofTarget.get(target);
+    subscription?.paths.delete(path);
+    subscription?.unchecked.delete(path);
     if (folder?.targets.delete(target) !== true || folder.targets.size > 0) return;
     this.#stop(folder);
     this.#folders.delete(path);
@@ -242,6 +274,7 @@ export class Watcher {
     if (folder.watch !== undefined) this.#release(this.#foldersOf, folder.watch, folder);
     folder.watch = undefined;
     folder.coverage = undefined;
+    for (const target of folder.targets) this.#ofTarget.get(target)?.unchecked.add(folder.path);
   }
 
   #watchFile(fd: number, ended: () => void): Started {
@@ -345,6 +378,10 @@ export class Watcher {
     this.#filesOf.delete(watch);
     for (const ended of listeners ?? []) ended();
   }
+}
+
+function newSubscription(): Subscription {
+  return { paths: new Set(), wanted: [], unchecked: new Set() };
 }
 
 /** Whether an event about a subdirectory of its parent shows that a directory was deleted or replaced. */

@@ -2,28 +2,25 @@
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
 import { dirname } from "node:path";
-import {
-  FOLDER_DATE,
-  formerPaths,
-  isCompressedName,
-  isNamedAfter,
-} from "../../../../base/patterns/rotated-names.ts";
+import { FOLDER_DATE, formerPaths, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
-import { fileKeyOf } from "../../../files/times.ts";
 import type { Findings, ScanResult } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
+import type { Neighbors } from "./neighbors.ts";
 
-/** With more changes, or more files in a directory, one search costs less than these checks. */
+/** With more changes, one search costs less than these checks. */
 const CHANGES_MAX = 128;
-const NEIGHBORS_MAX = 1_000;
+
+interface Scan {
+  readonly findings: Findings;
+  readonly streams: Streams;
+  readonly neighbors: Neighbors;
+}
 
 /** Whether the matches of a scan differ from the streams that it `covered`, in a way that a search may explain. If in doubt, they do. */
-export async function needsSearch(
-  findings: Findings,
-  covered: readonly Stream[],
-  streams: Streams,
-): Promise<boolean> {
+export async function needsSearch(covered: readonly Stream[], scan: Scan): Promise<boolean> {
+  const { streams, findings } = scan;
   const { scanResults } = findings;
   const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
     streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
@@ -34,8 +31,8 @@ export async function needsSearch(
   const changes = found.length + missing.length;
   if (changes === 0) return false;
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
-  for (const result of found) if (!(await isIsolatedNewFile(result, findings, streams))) return true;
-  for (const stream of missing) if (!(await isIsolatedDeletion(stream, findings, streams))) return true;
+  for (const result of found) if (!(await isIsolatedNewFile(result, scan))) return true;
+  for (const stream of missing) if (!(await isIsolatedDeletion(stream, scan))) return true;
   return false;
 }
 
@@ -55,8 +52,7 @@ export async function mayHaveRotatedFiles(
 /** Whether it is the first file at its path, has no rotated files, and is not named like a rotated file of another log. */
 async function isIsolatedNewFile(
   { checkpoint, place, logPath }: ScanResult,
-  findings: Findings,
-  streams: Streams,
+  { findings, streams, neighbors }: Scan,
 ): Promise<boolean> {
   const { entry, deps } = streams.context;
   if (checkpoint !== undefined || place.kind !== "live" || isCompressedName(logPath)) return false;
@@ -65,52 +61,24 @@ async function isIsolatedNewFile(
   const target = deps.scans.mounts.linkTarget(logPath) ?? logPath;
   if (target !== logPath && FOLDER_DATE.test(dirname(target))) return false;
   const names = new Set([logPath, target]);
-  const folders = new Set(names.values().map(dirname));
-  const neighbors = await matchedFilesIn(folders, findings, streams);
-  if (neighbors === undefined) return false;
-  // A log's rotated files may also be in a subdirectory.
-  const near = [...folders, ...folders.values().map(dirname)]
-    .values()
-    .flatMap((folder) => deps.checkpoints.ofFolder(folder))
-    .take(NEIGHBORS_MAX + 1)
-    .toArray();
-  if (near.length > NEIGHBORS_MAX) return false;
-  const logs = near.flatMap((other) => (other.entry === entry.path ? other.path : []));
-  const others = [...neighbors.filter((path) => !names.has(path)), ...logs];
-  const isRelated = (other: string, name: string) =>
-    other === name || isNamedAfter(name, { log: other }) || isNamedAfter(other, { log: name });
-  return !others.some((other) => names.values().some((name) => isRelated(other, name)));
+  const earlier = [...names].flatMap((name) => [...deps.checkpoints.ofPath(name)]);
+  if (earlier.some((other) => other.entry === entry.path)) return false;
+  for (const folder of names.values().map(dirname)) {
+    if (!(await neighbors.hasNoSuspect(folder, findings))) return false;
+    // A log's rotated files may also be in a subdirectory.
+    if (neighbors.hasRelative(folder, names) || neighbors.hasRelative(dirname(folder), names)) return false;
+  }
+  return true;
 }
 
 /** Whether its file is deleted but open, and has left no copy or archive. The next periodic search covers its path. */
-async function isIsolatedDeletion(stream: Stream, findings: Findings, streams: Streams): Promise<boolean> {
+async function isIsolatedDeletion(stream: Stream, { findings, streams, neighbors }: Scan): Promise<boolean> {
   const file = streams.files.get(stream);
   if (file === undefined || file.isDecompressed || stream.path.streams.length > 1) return false;
   if (file.path !== undefined) return false;
-  return (await matchedFilesIn(foldersOf(file.checkpoint), findings, streams)) !== undefined;
-}
-
-/** The paths in these directories. Undefined unless all of them are files that the scan has matched, or active logs. */
-async function matchedFilesIn(
-  folders: Iterable<string>,
-  { scanResults }: Findings,
-  streams: Streams,
-): Promise<readonly string[] | undefined> {
-  const paths: string[] = [];
-  for (const folder of folders) {
-    const {
-      files,
-      folders: below,
-      isComplete,
-      vanished = [],
-    } = await streams.context.deps.scans.folders.list(folder);
-    if (!isComplete || below.length + vanished.length > 0 || files.size > NEIGHBORS_MAX) return undefined;
-    for (const [ino, file] of files) {
-      const key = fileKeyOf({ ...file, ino });
-      const open = streams.openAs(key);
-      if (!scanResults.has(key) && !(open?.isActive === true && open.logPath === file.path)) return undefined;
-      paths.push(file.path, ...(file.otherPaths ?? []));
-    }
-  }
-  return paths;
+  const names = new Set([stream.logPath]);
+  for (const folder of foldersOf(file.checkpoint))
+    if (!(await neighbors.hasNoSuspect(folder, findings)) || neighbors.hasRelative(folder, names))
+      return false;
+  return true;
 }

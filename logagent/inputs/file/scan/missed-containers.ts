@@ -40,7 +40,7 @@ export class MissedContainers {
   }
 
   /** `folders` are all the directories of the entry's glob. */
-  examine(folders: readonly string[]): void {
+  examine(folders: ReadonlySet<string>): void {
     if (!this.#streams.context.entry.path.includes(POD_LOG_FOLDER)) return;
     for (const folder of folders) {
       if (this.#decided.has(folder)) continue;
@@ -50,7 +50,7 @@ export class MissedContainers {
       const skipped = this.#skippedRestart(folder);
       if (skipped !== undefined) this.#missed.add(skipped);
     }
-    if (this.#decided.size > 2 * folders.length) this.#decided = this.#decided.intersection(new Set(folders));
+    if (this.#decided.size > 2 * folders.size) this.#decided = this.#decided.intersection(folders);
   }
 
   /** Returns each missed log once, unless its pod is known not to be selected. */

@@ -123,7 +123,7 @@ export class NameEvidence {
   }
 
   /** Call this after the scan's last stat, and before it opens a file. */
-  planned({ candidates, scanResults, racedPaths }: Findings, folders: readonly string[]): void {
+  planned({ candidates, scanResults, racedPaths }: Findings, folders: ReadonlySet<string>): void {
     this.#containers.examine(folders);
     for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();
@@ -174,7 +174,7 @@ export class NameEvidence {
   /** Call this if a stopped task has kept its watches, and no task follows. */
   reportDeleted(): void {
     this.#drain();
-    this.#reportMissedFolders([]);
+    this.#reportMissedFolders();
     this.#reportMissed(({ state }) => state === "deleted");
   }
 
@@ -186,7 +186,7 @@ export class NameEvidence {
   /** Call this after the task's last scan. It reports the files from before the stop that are left. */
   afterStop(): void {
     for (const path of this.#containers.take({ mayWait: false })) this.#recordLoss(path);
-    this.#reportMissedFolders([]);
+    this.#reportMissedFolders();
     this.#reportMissed(
       ({ state, path, logPath, firstEvent }) =>
         firstEvent <= this.#lastOwnEvent && (state !== "unsure" || path !== logPath || !mayExist(path)),
@@ -337,7 +337,7 @@ export class NameEvidence {
     }
   }
 
-  #reportMissedFolders(entered: readonly string[]): void {
+  #reportMissedFolders(entered: ReadonlySet<string> = new Set()): void {
     for (const { path, wasOverdue } of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
       // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
       const pattern = this.#pattern

@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { PathSet } from "../../../files/path-set.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -31,6 +32,7 @@ import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
+import { Neighbors } from "./neighbors.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
 
@@ -58,8 +60,7 @@ export class ScanPlanner {
   readonly pattern: GlobMatcher;
   /** Undefined unless the entry has `archives`. */
   readonly archives: SelectedArchives | undefined;
-  /** The folders that would show a new file, as of the last scan. */
-  folders: readonly string[] = [];
+  readonly neighbors: Neighbors;
   /** Is the task wide, and do these folders show every change of its files? */
   trustsFolders = false;
   readonly #sameNames: SameNames;
@@ -74,7 +75,8 @@ export class ScanPlanner {
   /** Those of the last search. The scanner adds the paths that change while it opens their files. */
   #racedPaths: ReadonlySet<string> = new Set();
   #uncheckedPaths: ReadonlySet<string> = new Set();
-  #matchedPaths: readonly string[] = [];
+  #matchedPaths = new PathSet();
+  #folders = new PathSet();
   /** Watches report every change of the names in `folders`, and the files have no other names. See ADR 16. */
   isWatched = false;
 
@@ -83,14 +85,23 @@ export class ScanPlanner {
     this.#context = streams.context;
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
+    this.neighbors = new Neighbors(streams, {
+      isWatched: (folder) => this.isWatched && this.folders.has(folder),
+      searchedAtMs: () => (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS,
+    });
     this.pattern = new GlobMatcher(streams.context);
     this.archives = streams.context.entry.archives === true ? new SelectedArchives(streams) : undefined;
     this.#coveredSince = new CoveredSince(streams.context);
   }
 
+  /** The folders that would show a new file. A full scan replaces the set, and a partial one changes it. */
+  get folders(): ReadonlySet<string> {
+    return this.#folders.all;
+  }
+
   /** Whether a full scan can take seconds. */
   get isLarge(): boolean {
-    return this.folders.length + this.#matchedPaths.length >= LARGE_TASK_MIN;
+    return this.folders.size + this.#matchedPaths.all.size >= LARGE_TASK_MIN;
   }
 
   /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
@@ -130,7 +141,7 @@ export class ScanPlanner {
     // A watched entry matches its whole glob only for the search.
     const beganAtMs = this.isWatched ? startedAtMs : clock.monotonicMs();
     const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
-    const hasSearched = this.#isSearchDue || (await needsSearch(findings, [...streams.all], streams));
+    const hasSearched = this.#isSearchDue || (await this.#needsSearch([...streams.all], findings));
     if (hasSearched) {
       // The directory that an open file was rotated to may have newer rotated files. That of a symlink's target may be renamed.
       for (const file of streams.files.values())
@@ -159,11 +170,9 @@ export class ScanPlanner {
     const streams = this.#streams;
     const { deps } = this.#context;
     if (this.archives !== undefined || this.#needsFullScan) return undefined;
-    const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
-      within.has(path) ? "inside" : "outside",
-    );
+    const inside = this.#matchedPaths.in(within);
     // A full scan may still have to follow, so this one must be much smaller.
-    const otherNames = outside.length + (this.isLarge ? this.folders.length : 0);
+    const otherNames = this.#matchedPaths.all.size - inside.length + (this.isLarge ? this.folders.size : 0);
     if (inside.length > Math.min(otherNames, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
     const found = await this.pattern.match({ ...options, within, ...this.#listeners });
@@ -180,14 +189,11 @@ export class ScanPlanner {
       findings.scanResults.set(key, result);
     }
     const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
-    if (await needsSearch(findings, covered, streams)) return undefined;
+    if (await this.#needsSearch(covered, findings)) return undefined;
     this.#sameNames.remember(undefined);
-    this.#matchedPaths = [...outside, ...pathsOf(present)];
-    const listed = new Set(folders);
-    this.trustsFolders &&= hasNoLinks && listed.isSubsetOf(new Set(this.folders));
-    this.folders = [
-      ...new Set([...this.folders.filter((one) => !within.has(one) || listed.has(one)), ...folders]),
-    ];
+    this.#matchedPaths.replace(within, pathsOf(present));
+    this.trustsFolders &&= hasNoLinks && folders.every((one) => this.folders.has(one));
+    for (const folder of this.#folders.replace(within, folders)) streams.watches?.exit(folder);
     this.#setWatched(this.isWatched && hasNoLinks, folders);
     const closed = await applyLocations(findings, streams, {
       ...options,
@@ -197,6 +203,15 @@ export class ScanPlanner {
     });
     for (const stream of covered) if (!stream.isActive) streams.quiet.wake(streams.files.get(stream));
     return { findings, steps: this.#stepsFor(closed), hasSearched: false, atMs };
+  }
+
+  async #needsSearch(covered: readonly Stream[], findings: Findings): Promise<boolean> {
+    const { neighbors } = this;
+    try {
+      return await needsSearch(covered, { findings, streams: this.#streams, neighbors });
+    } finally {
+      neighbors.forgetUnwatched();
+    }
   }
 
   #stepsFor(closed: Parameters<typeof plan>[0]): readonly Step[] {
@@ -209,7 +224,7 @@ export class ScanPlanner {
    * new log are left to `needsSearch`.
    */
   async #hasNewRotatedFiles({ folders, present }: GlobMatches): Promise<boolean> {
-    const added = new Set(folders).difference(new Set(this.folders));
+    const added = new Set(folders.filter((one) => !this.folders.has(one)));
     if (added.size === 0) return false;
     for (const path of pathsOf(present)) added.delete(dirname(path));
     return await mayHaveRotatedFiles(
@@ -223,8 +238,9 @@ export class ScanPlanner {
     const found = await this.pattern.match({ ...options, ...this.#listeners });
     if (!this.#isSearchDue && (await this.#hasNewRotatedFiles(found))) this.#context.timing.nextSearchMs = 0;
     const { present, folders, hasNoLinks } = found;
-    this.folders = folders;
-    this.#matchedPaths = pathsOf(present);
+    this.#folders = new PathSet(folders);
+    this.#matchedPaths = new PathSet(pathsOf(present));
+    this.neighbors.clear();
     this.trustsFolders =
       hasNoLinks &&
       // An archive is not open, so only a scan sees it change.
@@ -246,6 +262,7 @@ export class ScanPlanner {
       watches !== undefined && whyPolled({ folders, hasNoLinks: mayBeWatched }, whyUnwatched) === undefined;
     watched.isTrusted = this.isWatched || this.trustsFolders;
     if (!watched.isTrusted) quiet.unwatchAll();
+    this.neighbors.forgetUnwatched();
   }
 
   /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */
@@ -404,7 +421,7 @@ export class SameNames {
   }
 
   /** Returns a stamp of all inputs of a scan. Take it before the scan. Undefined: the scan can't be skipped. */
-  stampOf(folders: readonly string[]): string | undefined {
+  stampOf(folders: Iterable<string>): string | undefined {
     const { changes, context } = this.#streams;
     const { clock, own, owners, scans } = context.deps;
     if (context.problems.list().length > 0) return undefined;

@@ -28,7 +28,8 @@ export interface TaskWatches {
   /** The watch of a file has ended. */
   onEnd(file: OpenFile, cause: "changed" | "revoked"): void;
   enter(folder: string): void;
-  admits(folders: readonly string[]): boolean;
+  exit(folder: string): void;
+  admits(folders: ReadonlySet<string>): boolean;
   covers(folders: readonly string[]): boolean;
   drain(): void;
 }
@@ -56,8 +57,10 @@ export class WatchList {
   readonly #events: TaskWatches | undefined;
   readonly #files = new Map<OpenFile, FileWatch>();
   readonly #written = new Map<string, WrittenFolder>();
-  /** The last result of `folders`, and its argument. */
-  #merged: { readonly ofPattern: readonly string[]; readonly all: readonly string[] } | undefined;
+  /** The last argument of `folders`, and the part of it that gets watches. */
+  #pattern: Readonly<Record<"all" | "admitted", ReadonlySet<string>>> | undefined;
+  /** The last result of `folders`. */
+  #merged: readonly ReadonlySet<string>[] | undefined;
 
   constructor(context: SourceContext, events?: TaskWatches) {
     this.#context = context;
@@ -65,14 +68,18 @@ export class WatchList {
   }
 
   /** The directories to watch, given those that would show a new file. */
-  folders(ofPattern: readonly string[]): readonly string[] {
-    if (this.#merged?.ofPattern === ofPattern) return this.#merged.all;
+  folders(all: ReadonlySet<string>): readonly ReadonlySet<string>[] {
+    if (this.#pattern?.all !== all) {
+      const fits = this.#events?.admits(all) !== false;
+      this.#pattern = { all, admitted: fits ? all : new Set(all.values().take(OWN_FOLDERS_MAX)) };
+      this.#merged = undefined;
+    }
+    if (this.#merged !== undefined) return this.#merged;
+    const { admitted } = this.#pattern;
     const copyFolders = this.#written.values().flatMap((written) => written.copyFolders);
-    const admitted =
-      this.#events?.admits(ofPattern) === false ? ofPattern.slice(0, OWN_FOLDERS_MAX) : ofPattern;
-    const all = new Set([...admitted, ...this.#written.keys(), ...copyFolders]);
-    this.#merged = { ofPattern, all: [...all].slice(0, admitted.length + COPY_FOLDERS_MAX) };
-    return this.#merged.all;
+    const others = new Set([...this.#written.keys(), ...copyFolders]).difference(admitted);
+    this.#merged = [admitted, new Set(others.values().take(COPY_FOLDERS_MAX))];
+    return this.#merged;
   }
 
   /** The other directories whose logs may be copied to this one. */

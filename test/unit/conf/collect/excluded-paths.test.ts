@@ -199,7 +199,10 @@ suite("an entry with excludePaths", () => {
     assert.ok(all);
     await fixture.step(all);
     assert.deepEqual(fixture.sink.lines("t"), ["app"]);
-    assert.deepEqual(all.source.folders, [fixture.path("").replace(/\/$/, ""), fixture.path("app")]);
+    assert.deepEqual(
+      all.source.folders.flatMap((set) => [...set]),
+      [fixture.path("").replace(/\/$/, ""), fixture.path("app")],
+    );
     await fixture.stop(all);
   });
 });

@@ -492,7 +492,7 @@ suite("the warning of a copy", () => {
       await using running = await unwatched(fixture, fields, "pod/0.log");
       mkdirSync(fixture.path("pod/old"));
       await running.source.refreshCopyFolders();
-      assert.equal(running.source.folders.length, folders);
+      assert.equal(running.source.folders.flatMap((set) => [...set]).length, folders);
     }
   });
 
@@ -540,7 +540,7 @@ suite("the warning of a copy", () => {
     makeOldFolders({ fixture });
     await using running = await unwatched(fixture);
     await running.source.refreshCopyFolders();
-    assert.ok(running.source.folders.includes(fixture.path("old")));
+    assert.ok(running.source.folders.some((set) => set.has(fixture.path("old"))));
     assert.equal(running.source.folders, running.source.folders);
   });
 });

@@ -41,7 +41,7 @@ async function watched(context: TestContext, options: Partial<WatcherOptions> = 
   await watcher.open();
   const hints: Hint[] = [];
   const target = { hint: (hint: Hint) => void hints.push(hint) };
-  watcher.watch(target, [folder]);
+  watcher.watch(target, [new Set([folder])]);
   hints.length = 0;
   context.after(() => {
     watcher.forget(target);
@@ -165,9 +165,9 @@ test("a directory keeps its watch when another path to it is dropped", async (co
   const { root, folder, log, watcher, target, take } = await watched(context);
   const link = join(root, "link");
   symlinkSync(folder, link);
-  watcher.watch(target, [folder, link]);
+  watcher.watch(target, [new Set([folder, link])]);
   assert.equal(watcher.covers(target, [link], mounted("ext4")), false);
-  watcher.watch(target, [folder]);
+  watcher.watch(target, [new Set([folder])]);
   rmSync(log);
   assert.deepEqual(take(), ["names link", "deleted logs/app.log"]);
 });
@@ -188,7 +188,7 @@ test("nothing is covered without inotify", async (context) => {
 test("a bug in a target is not taken for a directory that can't be watched", async (context) => {
   const { root, watcher } = await watched(context);
   const target = { hint: () => assert.fail("a bug") };
-  assert.throws(() => watcher.watch(target, [root]), /a bug/);
+  assert.throws(() => watcher.watch(target, [new Set([root])]), /a bug/);
   watcher.forget(target);
 });
 
@@ -198,7 +198,7 @@ test("a bug in a target is an uncaught exception, although koffi has made the ca
   const uncaught: unknown[] = [];
   process.setUncaughtExceptionCaptureCallback((error) => void uncaught.push(error));
   context.after(() => process.setUncaughtExceptionCaptureCallback(null));
-  watcher.watch(target, [folder]);
+  watcher.watch(target, [new Set([folder])]);
   rmSync(log);
   await until(() => uncaught.length > 0);
   watcher.forget(target);
@@ -209,7 +209,7 @@ test("no reference is kept to a forgotten target whose last file watch had ended
   const { folder, log, fd, watcher } = await watched(context);
   const watchAndForget = () => {
     const target = { hint: () => undefined };
-    watcher.watch(target, [folder]);
+    watcher.watch(target, [new Set([folder])]);
     const fileWatch = watcher.files.add(fd, 0, () => target.hint());
     appendFileSync(log, "1\n");
     watcher.drain();
@@ -234,7 +234,8 @@ test("large targets share one limit on directories, which leaves a small target 
     watcher.watch(target, []);
     /** What a task does after a scan. Returns how many of its directories are watched. */
     const settle = () => {
-      watcher.watch(target, watcher.admits(target, folders) ? folders : folders.slice(0, OWN_FOLDERS_MAX));
+      const fits = watcher.admits(target, new Set(folders));
+      watcher.watch(target, [new Set(fits ? folders : folders.slice(0, OWN_FOLDERS_MAX))]);
       return folders.filter((one) => watcher.covers(target, [one], ext4)).length;
     };
     return { target, folders, settle };
@@ -255,7 +256,7 @@ test("the end of more watches than the kernel's default queue holds is no overfl
   for (const folder of folders) mkdirSync(folder, { recursive: true });
   take();
   const large = { hint: () => undefined };
-  watcher.watch(large, folders);
+  watcher.watch(large, [new Set(folders)]);
   watcher.forget(large);
   assert.deepEqual(take(), []);
 });
