@@ -64,7 +64,7 @@ const storedSchema = hostWatermarksSchema.extend({
   state: z.enum(["active", "finished", "dismissed"]),
   /** The ID of the agent's process. */
   instance: z.string(),
-  /** Set if its data disk was full: the last process that its data directory knows of. */
+  /** Set if its data disk was full, so that the file may lack these gaps: the last process that its data directory knows of. */
   savedInstance: z.string().optional(),
   /** As in its status. */
   groups: z.array(z.string()),

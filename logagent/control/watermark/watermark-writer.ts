@@ -143,8 +143,7 @@ export class WatermarkWriter {
     if (isKnown) return;
     const stored = kv && readStoredWatermarks(kv.value);
     if (stored?.instance === this.#deps.instance && stored.state === "active") return;
-    if (stored !== undefined && !this.#instances.includes(stored.instance))
-      this.#inherit(stored, acknowledged);
+    if (stored !== undefined) this.#inherit(stored, acknowledged);
     this.#written = undefined;
     this.#writeKeyBy(0);
   }
@@ -233,8 +232,14 @@ export class WatermarkWriter {
     );
   }
 
-  /** If another data directory had this agent ID, nothing shows what became of the lines after its watermarks. */
+  /**
+   * Takes the gaps that the file lacks, because it could not be written or is another data directory's. In the latter case, nothing
+   * shows what became of the lines after the key's watermarks.
+   */
   #inherit(stored: StoredWatermarks, acknowledged: readonly Gap[]): void {
+    const isNewerThanFile =
+      stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
+    if (this.#instances.includes(stored.instance) && !isNewerThanFile) return;
     const own = allGaps(this.watermarks.summary, []);
     const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
     const inherited = allGaps(stored, acknowledged).filter((gap) => !isOwn(gap));
@@ -244,8 +249,7 @@ export class WatermarkWriter {
         gap.fate === "deselected" && gap.acknowledged === undefined ? { ...gap, fate: "possibly-lost" } : gap,
       ),
     );
-    const isSameFolder = stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
-    if (stored.state !== "active" || isSameFolder) return;
+    if (stored.state !== "active" || isNewerThanFile) return;
     const toMs = this.#deps.clock.wallMs();
     const reason = "possible loss: the host or its data directory was replaced without a final stop";
     const gap = { fate: "possibly-lost", toMs, firstNoticedMs: toMs, reason } as const;
@@ -330,8 +334,8 @@ export class WatermarkWriter {
     // With older checkpoints, the next run would report a loss for a deleted file that the key shows as shipped.
     await Promise.all(this.#deps.sinks.map(({ checkpoints }) => checkpoints.persisted()));
     // The next run must recognize the key as its own, and must not start from an earlier watermark.
-    await this.#writeFile();
-    const savedInstance = this.#savedInstance === instance ? undefined : this.#savedInstance;
+    const failure = await this.#writeFile();
+    const savedInstance = failure === undefined ? undefined : this.#savedInstance;
     const value = JSON.stringify({ ...stored, savedInstance } satisfies StoredWatermarks);
     const timeout = new AbortController();
     void sleepUnlessAborted(clock, timeoutMs, timeout).then(() => timeout.abort("timed out"));

@@ -154,7 +154,7 @@ suite("not yet true after the data directory is lost during an outage", () => {
 
 suite("not yet true: a rejected line has a gap", () => {
   knownFault(
-    "if the data disk has room for its dead letter but not for the watermarks, and the agent crashes after the commit",
+    "if the data disk has room for its dead letter but not for the watermarks, and the agent crashes between the commit and the write of its watermark key",
     "the lines of a complete time have arrived",
     "The position passes the line. The commit could wait until the gap is saved, as a checkpoint does.",
     {

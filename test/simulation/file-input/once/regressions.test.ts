@@ -240,3 +240,14 @@ test("a symlink's earlier target is shipped if the clock was set back, and the d
       ...[down, loseData, poll, { ...rotate, log: "current" }],
     ],
   }));
+
+test("the gap of a line that was rejected after the data disk had filled up survives a crash", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    barriers: "urgent",
+    ops: [
+      ...[poll, { ...poll, ms: 11_000 }, poll, { op: "fill data disk" } as const],
+      ...[append, poll, { op: "reject" } as const, ackAll],
+      ...[{ ...poll, ms: 1_000 }, poll, { op: "crash" } as const],
+    ],
+  }));

@@ -395,3 +395,19 @@ test("a checkpoint write fails while a new gap can't be saved", async (t) => {
   await snapshot();
   assert.equal((await watermarkFile(host.disk, "/data").read())?.ledger?.length, 1);
 });
+
+test("a gap that only the key has, because the disk has filled up, survives a restart", async (t) => {
+  const host = hostFixture(t);
+  const first = await host.start();
+  const open = t.mock.method(host.disk, "open", () => Promise.reject(new Error("disk full")));
+  host.report({ entry: "/log/*", topic: "web", path: "/log/a", fate: "possibly-lost", cause: "gone" });
+  await host.clock.advance(MINUTE);
+  first.kill();
+  open.mock.restore();
+  const { writer } = await host.start();
+  assert.deepEqual(
+    writer.ledger.gaps.map(({ fate, reason }) => [fate, reason]),
+    first.writer.ledger.gaps.map(({ fate, reason }) => [fate, reason]),
+  );
+  assert.equal(writer.ledger.gaps.length, 1);
+});
