@@ -219,8 +219,12 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     const { logger, deps } = this.#context;
     const { watcher } = this.#scheduler;
     const { evidence } = this.source;
-    const predecessor = { target: this, events: evidence.events, onDropped: () => evidence.reportDeleted() };
-    if (this.#hasSuccessor) watcher?.relays.keep(this.entry.path, predecessor);
+    const onDropped = () => {
+      evidence.beforeStop();
+      evidence.afterStop();
+    };
+    if (this.#hasSuccessor)
+      watcher?.relays.keep(this.entry.path, { target: this, events: evidence.events, onDropped });
     else watcher?.forget(this);
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
     if (evidence.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick);

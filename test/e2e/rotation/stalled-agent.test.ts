@@ -870,6 +870,20 @@ suite("between two tasks of an entry", () => {
     agent.watcher.relays.drop(() => true);
     assert.deepEqual(agent.lostPaths(), ["a.log"]);
   });
+
+  for (const [name, command, lines, lost] of [
+    ["gets an unrelated name", "mv j/a.log j/done", ["1"], []],
+    ["is moved out of sight", "mv j/a.log ../a.log", [], ["j/a.log"]],
+  ] as const)
+    test(`a log ${name}, and the next task is that of the next run`, async (t) => {
+      const setup = { entries: [{ path: "*/*.log" }], before: "mkdir j" };
+      const agent = await start(t, { ...setup, held: new HeldFiles() });
+      await agent.runWhileStopped(() => {
+        agent.exec(`echo 1 > j/a.log; ${command}`);
+        agent.watcher.relays.drop(() => true);
+      });
+      assert.deepEqual([agent.lines(), agent.lostPaths()], [lines, lost]);
+    });
 });
 
 suite("a new directory is searched at once if its only log is rotated before the first scan", () => {

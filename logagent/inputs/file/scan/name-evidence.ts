@@ -171,13 +171,6 @@ export class NameEvidence {
     this.#reportMissed(({ state }) => state === "deleted");
   }
 
-  /** Call this if a stopped task has kept its watches, and no task follows. */
-  reportDeleted(): void {
-    this.#drain();
-    this.#reportMissedFolders();
-    this.#reportMissed(({ state }) => state === "deleted");
-  }
-
   /** Whether only a search can account for some file. */
   get awaitsSearch(): boolean {
     return this.#log.files.values().some((file) => file.arrival !== "earlier" && needsSearch(file));
