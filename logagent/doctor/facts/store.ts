@@ -53,18 +53,20 @@ export async function probeEndpoint(
 async function stateOf(store: StoreConfig, options: RequestTimeout & Abortable): Promise<EndpointState> {
   const { signal } = options;
   using anonymous = clientOf({ ...store, username: "" }, options);
-  const first = await anonymous.get(ANY_KEY, { signal, serializable: true }).then(
-    () => undefined,
-    (error: unknown) => error,
-  );
+  const first = await errorOf(anonymous.get(ANY_KEY, { signal, serializable: true }));
   if (first !== undefined && !isRefusal(first))
     return { kind: "unreachable", failure: storeErrorInfo(first) };
   using client = clientOf(store, options);
-  try {
-    await client.get(ANY_KEY, { signal });
-  } catch (error) {
-    if (!isDenied(error))
-      return { kind: isRefusal(error) ? "login-refused" : "not-serving", failure: storeErrorInfo(error) };
+  // A member checks the user of a linearizable read only after it has reached a quorum.
+  const [error, ofAnonymous] = await Promise.all(
+    [client, anonymous].map((one) => errorOf(one.get(ANY_KEY, { signal }))),
+  );
+  if (error !== undefined && !isDenied(error)) {
+    const failure = storeErrorInfo(error);
+    if (isRefusal(error)) return { kind: "login-refused", failure };
+    if (!isRefusal(ofAnonymous)) return { kind: "not-serving", failure };
+    const message = `${failure.message} (the store delays a login while others of the same user and address fail)`;
+    return { kind: "login-refused", failure: { ...failure, message } };
   }
   const status = await client.status(store.endpoints[0] ?? "", { signal }).catch(() => undefined);
   return {
@@ -95,10 +97,7 @@ export async function probePermissions(
               },
               { signal },
             );
-      return request.then(
-        () => undefined,
-        (error: unknown) => error,
-      );
+      return errorOf(request);
     }),
   );
   const other = errors.find((error) => error !== undefined && !isDenied(error));
@@ -173,6 +172,14 @@ export function storeErrorInfo(error: unknown): ErrorInfo {
   return error instanceof ClientError
     ? { code: socketErrorCode(error.cause) ?? error.code, message: error.detail }
     : errorInfo(error);
+}
+
+/** Undefined if the request succeeds. */
+function errorOf(request: Promise<unknown>): Promise<unknown> {
+  return request.then(
+    () => undefined,
+    (error: unknown) => error,
+  );
 }
 
 function isRefusal(error: unknown): boolean {

@@ -58,7 +58,8 @@ test("each node gets a confined login, keeps it across a restart, and loses it w
   await assert.rejects(ofB.get(GROUP_KEY, call()), /authentication failed/);
   await eventually(async () => assert.match(await b.metrics(), LOGIN_PROBLEM), PATIENT);
   await b.ships("still shipping");
-  assert.equal((await doctor(b.configFile)).login, "failed");
+  const refused = await doctor(b.configFile);
+  assert.equal(refused.login, "failed", refused.output);
   await assert.rejects(operator.auth.roleGet(b.login().user, call()), /role name not found/);
 
   assert.equal((await controller.stop()).code, 0);

@@ -6,9 +6,11 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { isOwnCertificateRejected, isVerifyError } from "../../../base/net/tls-errors.ts";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
-import { probeEndpoint } from "../../../logagent/doctor/facts/store.ts";
+import { clientOf, probeEndpoint } from "../../../logagent/doctor/facts/store.ts";
 import { Certificates, type KeyPair } from "../../support/certificates.ts";
+import { startLogstore } from "../../support/harness.ts";
 import { freePort, temporaryFolder } from "../../support/process.ts";
+import { logctl } from "../../unit/ctl/run-logctl.ts";
 
 /** The code that the doctor gets when it cannot reach the store at this endpoint. */
 async function codeAt(endpoint: string, tls: object = {}): Promise<string> {
@@ -47,4 +49,23 @@ test("a failed TLS handshake with the store gives Node's error code, regardless 
   assert.ok(isVerifyError(await codeWith(theirs.sign("stranger"), ca)));
   const wantsCertificate = { requestCert: true, ca: readFileSync(ca) };
   assert.ok(isOwnCertificateRejected(await codeWith(ours.sign("server"), ca, wantsCertificate)));
+});
+
+test("a login that waits behind the running agent's failed ones is not taken for a lost quorum", async () => {
+  await using logstore = await startLogstore();
+  const { endpoint } = logstore;
+  for (const command of ["user add root:secret", "role add root", "user grant-role root root", "auth enable"])
+    assert.equal((await logctl(command.split(" "), { endpoint })).code, 0);
+  const { store } = agentConfigSchema.parse({
+    store: { endpoints: [endpoint], username: "agent", password: "wrong" },
+    sink: { type: "stdout" },
+  });
+  const options = { timeoutMs: 3_000, signal: AbortSignal.timeout(20_000) };
+  const ofAgent = Array.from({ length: 8 }, async () => {
+    using client = clientOf(store, options);
+    await assert.rejects(client.get("key", options));
+  });
+  const { state } = await probeEndpoint(endpoint, store, options);
+  await Promise.all(ofAgent);
+  assert.equal(state.kind, "login-refused");
 });
