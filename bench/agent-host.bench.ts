@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { startLogstore } from "../test/support/harness.ts";
 import { temporaryFolder } from "../test/support/process.ts";
-import { BUSY_NODE, CHURN, DEFAULT_HOST, IDLE_HOST, type Load, QUIET_HOST } from "./host/loads.ts";
+import {
+  BUSY_NODE,
+  CHURN,
+  DEFAULT_HOST,
+  IDLE_HOST,
+  JOB_DIRECTORY,
+  type Load,
+  QUIET_HOST,
+} from "./host/loads.ts";
 import { measureLoad, type Result, startRequestLoggingKafka } from "./host/measure.ts";
 import { filebeat, fluentBit, logagent } from "./host/shippers.ts";
 import { BASELINE, type Benchmark, type Row } from "./runner/benchmark.ts";
@@ -44,6 +52,7 @@ interface Work {
 
 const WORKS: readonly Work[] = [
   { load: CHURN, goals: { corePercent: { ratio: 5 } } },
+  { load: JOB_DIRECTORY, isHeavy: true, goals: {} },
   {
     load: QUIET_HOST,
     goals: {

@@ -13,8 +13,10 @@ export interface Load {
   readonly isParsed: boolean;
   /** The agent's entry has only a path and a topic, which means raw lines with gzip. Otherwise JSON records go with zstd. */
   readonly hasDefaults?: true;
-  /** If set, a new folder and file appear at this interval, and the oldest are deleted. */
+  /** If set, a new file appears at this interval, and the oldest is deleted. A container's log has a folder of its own. */
   readonly churnSeconds?: number;
+  /** The number of further files, which have one line and never change. */
+  readonly finishedFiles?: number;
 }
 
 export const PARTITIONS = 12;
@@ -49,6 +51,7 @@ export const CHURN: Load = {
   isParsed: false,
   churnSeconds: 0.2,
 };
+export const JOB_DIRECTORY: Load = { ...CHURN, name: "job directory", format: "text", finishedFiles: 3_000 };
 /** The silence is not a multiple of a second, so that the lines meet every phase of a shipper's timers. */
 export const IDLE_HOST: Load = { ...QUIET_HOST, name: "idle host", linesPerSecond: 1 / 4.382 };
 
@@ -60,6 +63,8 @@ export function logGlob({ format }: Load, folder: string): string {
   return join(folder, format === "cri" ? "*/0.log" : "*.log");
 }
 
-export function logPath({ format }: Load, folder: string, file: number): string {
+/** Finished files have negative numbers. */
+export function logPath({ format, finishedFiles }: Load, folder: string, file: number): string {
+  if (finishedFiles !== undefined) return join(folder, `job-${finishedFiles + file + 1}.log`);
   return join(folder, format === "cri" ? `shop_orders-${file}/0.log` : `app-${file}.log`);
 }

@@ -1,7 +1,7 @@
 // Writes a load as applications do: one write() per line, evenly spaced. It runs on its own thread, so that the consumers
 // can't delay it into bursts.
 import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { type MessagePort, parentPort, Worker, workerData } from "node:worker_threads";
 import { lineOf } from "./lines.ts";
@@ -29,7 +29,7 @@ interface Task {
 
 /** Creates the first files with one line each, so that the caller can wait until each shipper is ready. */
 export async function openWriter(load: Load, folder: string, seconds: number): Promise<Writer> {
-  const lines = initialFiles(load) + Math.floor(seconds * load.linesPerSecond);
+  const lines = (load.finishedFiles ?? 0) + initialFiles(load) + Math.floor(seconds * load.linesPerSecond);
   const writtenAtMs = new Float64Array(new SharedArrayBuffer(lines * Float64Array.BYTES_PER_ELEMENT));
   const progress = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const task: Task = { load, folder, writtenAtMs, progress };
@@ -57,7 +57,7 @@ function initialFiles({ files, churnSeconds }: Load): number {
 }
 
 async function writeLoad({ load, folder, writtenAtMs, progress }: Task, port: MessagePort): Promise<void> {
-  const { files, linesPerSecond, churnSeconds = Number.POSITIVE_INFINITY } = load;
+  const { files, finishedFiles = 0, format, linesPerSecond, churnSeconds = Number.POSITIVE_INFINITY } = load;
   /** A new file takes the slot of the file that it replaces. */
   const fds: number[] = [];
   let created = 0;
@@ -66,7 +66,8 @@ async function writeLoad({ load, folder, writtenAtMs, progress }: Task, port: Me
     const slot = created % files;
     if (created >= files) {
       closeSync(fds[slot] ?? -1);
-      rmSync(dirname(logPath(load, folder, created - files)), { recursive: true });
+      const oldest = logPath(load, folder, created - files);
+      rmSync(format === "cri" ? dirname(oldest) : oldest, { recursive: true });
     }
     const path = logPath(load, folder, created);
     mkdirSync(dirname(path), { recursive: true });
@@ -82,14 +83,18 @@ async function writeLoad({ load, folder, writtenAtMs, progress }: Task, port: Me
   };
 
   const initial = initialFiles(load);
+  for (; line < finishedFiles; line += 1) {
+    writtenAtMs[line] = nowMs();
+    writeFileSync(logPath(load, folder, line - finishedFiles), lineOf(load, line));
+  }
   while (created < initial) create();
-  while (line < initial) write();
+  while (line < finishedFiles + initial) write();
   port.postMessage("created");
   await once(port, "message");
   const startMs = nowMs();
   let lagMs = 0;
   while (line < writtenAtMs.length) {
-    const dueSeconds = (line - initial + 1) / linesPerSecond;
+    const dueSeconds = (line - finishedFiles - initial + 1) / linesPerSecond;
     const aheadMs = startMs + dueSeconds * 1000 - nowMs();
     lagMs = Math.max(lagMs, -aheadMs);
     // Nobody notifies, so this is a sleep.

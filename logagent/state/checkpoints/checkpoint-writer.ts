@@ -7,7 +7,7 @@ export const CHECKPOINT_INTERVAL_MS = 1_000;
 /** Lines are usually sent at whole seconds. Progress is written this much later, so that a crash rarely repeats them. */
 export const ACKS_TAKE_MS = 200;
 /**
- * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate (about 2% of a core)
+ * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate
  * makes the interval grow above 4,000 files.
  */
 export const CHECKPOINT_BYTES_PER_SECOND_MAX = 2 * 1024 * 1024;
