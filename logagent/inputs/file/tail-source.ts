@@ -124,7 +124,7 @@ export class TailSource {
     const { deps, pacing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
     this.#scanner.evidence.add(hint);
-    this.#scanner.planner.neighbors.add(hint);
+    this.streams.neighbors.add(hint);
     switch (hint.kind) {
       case "content": {
         const files = this.streams.filesAt(hint.path).filter((file) => pacing.written(file, nowMs));

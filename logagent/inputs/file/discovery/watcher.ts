@@ -245,7 +245,7 @@ export class Watcher {
     }
     // The queue may still have events of the directory that was at the path.
     if (folder.watch !== undefined) this.drain();
-    this.#stop(folder);
+    if (folder.watch !== undefined) this.#leftPath(folder);
     if (watch === "exhausted") this.files.makeRoom();
     if (typeof watch === "string") return false;
     folder.watch = watch;

@@ -86,7 +86,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     context.timing.searchSoon();
   }
   // Other files are read at once, because the truncation may be about to follow.
-  const waits = wasEmpty && isCopied !== false;
+  const waits = wasEmpty && (isCopied ?? streams.neighbors.mayHaveCopyOf(checkpoint));
   streams.awaitSearch(stream, { waits, formerHead });
 }
 

@@ -4,35 +4,32 @@
 import { dirname } from "node:path";
 import { FOLDER_DATE, formerPaths, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
-import type { Findings, ScanResult } from "../rotation/findings.ts";
+import type { ScanResult } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
+import type { Known } from "../task/neighbors.ts";
 import type { Streams } from "../task/streams.ts";
-import type { Neighbors } from "./neighbors.ts";
 
 /** With more changes, one search costs less than these checks. */
 const CHANGES_MAX = 128;
 
-interface Scan {
-  readonly findings: Findings;
-  readonly streams: Streams;
-  readonly neighbors: Neighbors;
-}
-
 /** Whether the matches of a scan differ from the streams that it `covered`, in a way that a search may explain. If in doubt, they do. */
-export async function needsSearch(covered: readonly Stream[], scan: Scan): Promise<boolean> {
-  const { streams, findings } = scan;
-  const { scanResults } = findings;
+export async function needsSearch(
+  known: Known<ScanResult>,
+  covered: readonly Stream[],
+  streams: Streams,
+): Promise<boolean> {
+  const { matches } = known;
   const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
     streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
   const isMissing = ({ key, isMatched, state }: Stream) =>
-    (isMatched || state === "queued") && !scanResults.has(key);
-  const found = [...scanResults.values().filter(hasChanged)];
+    (isMatched || state === "queued") && !matches.has(key);
+  const found = [...matches.values().filter(hasChanged)];
   const missing = covered.filter(isMissing);
   const changes = found.length + missing.length;
   if (changes === 0) return false;
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
-  for (const result of found) if (!(await isIsolatedNewFile(result, scan))) return true;
-  for (const stream of missing) if (!(await isIsolatedDeletion(stream, scan))) return true;
+  for (const result of found) if (!(await isIsolatedNewFile(result, known, streams))) return true;
+  for (const stream of missing) if (!(await isIsolatedDeletion(stream, known, streams))) return true;
   return false;
 }
 
@@ -52,9 +49,11 @@ export async function mayHaveRotatedFiles(
 /** Whether it is the first file at its path, has no rotated files, and is not named like a rotated file of another log. */
 async function isIsolatedNewFile(
   { checkpoint, place, logPath }: ScanResult,
-  { findings, streams, neighbors }: Scan,
+  known: Known,
+  streams: Streams,
 ): Promise<boolean> {
-  const { entry, deps } = streams.context;
+  const { context, neighbors } = streams;
+  const { entry, deps } = context;
   if (checkpoint !== undefined || place.kind !== "live" || isCompressedName(logPath)) return false;
   // Without creation times, it may be a known file or reuse the inode of one.
   if (place.stats.birthtimeNs === 0n) return false;
@@ -64,7 +63,7 @@ async function isIsolatedNewFile(
   const earlier = [...names].flatMap((name) => [...deps.checkpoints.ofPath(name)]);
   if (earlier.some((other) => other.entry === entry.path)) return false;
   for (const folder of names.values().map(dirname)) {
-    if (!(await neighbors.hasNoSuspect(folder, findings))) return false;
+    if (!(await neighbors.hasNoSuspect(folder, known))) return false;
     // A log's rotated files may also be in a subdirectory.
     if (neighbors.hasRelative(folder, names) || neighbors.hasRelative(dirname(folder), names)) return false;
   }
@@ -72,13 +71,13 @@ async function isIsolatedNewFile(
 }
 
 /** Whether its file is deleted but open, and has left no copy or archive. The next periodic search covers its path. */
-async function isIsolatedDeletion(stream: Stream, { findings, streams, neighbors }: Scan): Promise<boolean> {
-  const file = streams.files.get(stream);
+async function isIsolatedDeletion(stream: Stream, known: Known, streams: Streams): Promise<boolean> {
+  const { files, neighbors } = streams;
+  const file = files.get(stream);
   if (file === undefined || file.isDecompressed || stream.path.streams.length > 1) return false;
   if (file.path !== undefined) return false;
   const names = new Set([stream.logPath]);
   for (const folder of foldersOf(file.checkpoint))
-    if (!(await neighbors.hasNoSuspect(folder, findings)) || neighbors.hasRelative(folder, names))
-      return false;
+    if (!(await neighbors.hasNoSuspect(folder, known)) || neighbors.hasRelative(folder, names)) return false;
   return true;
 }

@@ -352,8 +352,11 @@ function resumePlain(
   const sizeSeen = Math.max(Number(file.stats.size), probe.size, checkpoint.doubted ?? 0);
   if (isCompared && isKnown) observeSize({ probe, checkpoint, sizeSeen }, streams);
   if (!isCompared) streams.dispatch(checkpoint, { kind: "unreadable", size: sizeSeen });
-  const hasChanged = awaitsCopy || isInWrongPath || isCopied !== false;
+  const hasChanged = awaitsCopy || isInWrongPath;
   if (opening.hasTurn && !hasChanged && (stream === opening.stream || !stream.isInFlight)) {
+    // Under a stream of jobs, every long scan has such a file. If that counted as a race, no scan would ever be sure.
+    if (isCopied === undefined)
+      streams.awaitSearch(stream, { waits: streams.neighbors.mayHaveCopyOf(checkpoint), formerHead });
     const isStill =
       opening.trustsStamp && isCompared && checkpoint.fingerprint.length > 0 && sameStamp(stats, file.stats);
     const open = streams.open(stream, { probe, isStill });
@@ -363,7 +366,7 @@ function resumePlain(
   }
   if (isCompared) observeQueued(probe, checkpoint, streams);
   stream.lacks = opening.stream.lacks;
-  return { stream, state: hasChanged ? "changed" : "queued" };
+  return { stream, state: hasChanged || isCopied === undefined ? "changed" : "queued" };
 }
 
 /** Ends a stream that is no longer in its closed file. Returns true if a search has to look for its copy. */

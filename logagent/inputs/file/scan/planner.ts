@@ -32,7 +32,6 @@ import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
-import { Neighbors } from "./neighbors.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
 
@@ -60,7 +59,6 @@ export class ScanPlanner {
   readonly pattern: GlobMatcher;
   /** Undefined unless the entry has `archives`. */
   readonly archives: SelectedArchives | undefined;
-  readonly neighbors: Neighbors;
   /** Is the task wide, and do these folders show every change of its files? */
   trustsFolders = false;
   readonly #sameNames: SameNames;
@@ -85,10 +83,6 @@ export class ScanPlanner {
     this.#context = streams.context;
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
-    this.neighbors = new Neighbors(streams, {
-      isWatched: (folder) => this.isWatched && this.folders.has(folder),
-      searchedAtMs: () => (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS,
-    });
     this.pattern = new GlobMatcher(streams.context);
     this.archives = streams.context.entry.archives === true ? new SelectedArchives(streams) : undefined;
     this.#coveredSince = new CoveredSince(streams.context);
@@ -138,6 +132,7 @@ export class ScanPlanner {
       findings.scanResults.set(key, scanResultOf(key, file, streams));
       if (slice.isOver) await slice.yieldTurn(options);
     }
+    await streams.neighbors.listWanted(present);
     // A watched entry matches its whole glob only for the search.
     const beganAtMs = this.isWatched ? startedAtMs : clock.monotonicMs();
     const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
@@ -205,12 +200,12 @@ export class ScanPlanner {
     return { findings, steps: this.#stepsFor(closed), hasSearched: false, atMs };
   }
 
-  async #needsSearch(covered: readonly Stream[], findings: Findings): Promise<boolean> {
-    const { neighbors } = this;
+  async #needsSearch(covered: readonly Stream[], { scanResults: matches }: Findings): Promise<boolean> {
+    const searchedAtMs = (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS;
     try {
-      return await needsSearch(covered, { findings, streams: this.#streams, neighbors });
+      return await needsSearch({ matches, searchedAtMs }, covered, this.#streams);
     } finally {
-      neighbors.forgetUnwatched();
+      this.#streams.neighbors.prune();
     }
   }
 
@@ -240,7 +235,6 @@ export class ScanPlanner {
     const { present, folders, hasNoLinks } = found;
     this.#folders = new PathSet(folders);
     this.#matchedPaths = new PathSet(pathsOf(present));
-    this.neighbors.clear();
     this.trustsFolders =
       hasNoLinks &&
       // An archive is not open, so only a scan sees it change.
@@ -255,14 +249,14 @@ export class ScanPlanner {
   }
 
   #setWatched(mayBeWatched: boolean, folders: readonly string[]): void {
-    const { watches, watched, quiet } = this.#streams;
+    const { watches, watched, quiet, neighbors } = this.#streams;
     const whyUnwatched = (folder: string) =>
       watches?.covers([folder]) ? undefined : "has no complete watch";
     this.isWatched =
       watches !== undefined && whyPolled({ folders, hasNoLinks: mayBeWatched }, whyUnwatched) === undefined;
     watched.isTrusted = this.isWatched || this.trustsFolders;
     if (!watched.isTrusted) quiet.unwatchAll();
-    this.neighbors.forgetUnwatched();
+    neighbors.setWatched(this.isWatched ? this.folders : undefined);
   }
 
   /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */

@@ -18,6 +18,7 @@ import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts
 import type { Location, StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
 import { HeldArchives } from "./held-archives.ts";
+import { Neighbors } from "./neighbors.ts";
 import { QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
 import { type TaskWatches, WatchList } from "./watch-list.ts";
@@ -36,6 +37,7 @@ export class Streams {
   readonly watches: TaskWatches | undefined;
   readonly watched: WatchList;
   readonly names: NameLog;
+  readonly neighbors: Neighbors = new Neighbors(this);
   readonly series = new Series();
   readonly archives: HeldArchives;
   readonly #all = new Set<Stream>();

@@ -1,5 +1,6 @@
 // A watched task on real files and inotify events, which ticks only when a test says so.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, type TestContext, test } from "node:test";
@@ -49,12 +50,12 @@ async function jobs(context: TestContext, glob: string, others: readonly string[
     write,
     /** What the scan after a change has cost. */
     async costOf(change: () => void) {
-      const { nextSearchMs } = timing;
+      const { nextSearchMs, scans } = timing;
       list.mock.resetCalls();
       change();
       await tick();
       if (timing.nextSearchMs !== nextSearchMs) return "search";
-      assert.ok(timing.isPartial);
+      assert.ok(timing.isPartial || timing.scans === scans);
       return list.mock.callCount() > 0 ? "listing" : "none";
     },
   };
@@ -104,6 +105,34 @@ suite("a new or deleted log among many in one directory", () => {
     assert.equal(cost, "search");
     assert.deepEqual(fixture.sink.lines().slice(JOBS), ["job-21.log", "job-22.log"]);
   });
+});
+
+suite("a new log in a directory that is too large to be read for its copies", () => {
+  const fillers = Array.from({ length: 100 }, (_, index) => `${"x".repeat(200)}-${index}`);
+  for (const moment of ["after it is opened", "between the scan's stat and its open"])
+    for (const isCopied of [false, true])
+      for (const others of [[], ["archive/old"]])
+        test(`is written ${isCopied ? "and copied " : ""}${moment}, with ${others.length} subdirectories`, async (context) => {
+          const { fixture, task, write, costOf } = await jobs(context, "*.log", [...fillers, ...others]);
+          const log = fixture.path("job-21.log");
+          const firstWrite = () => {
+            execFileSync("sleep", ["0.03"]);
+            write("job-21.log");
+            if (!isCopied) return;
+            copyFileSync(log, `${log}.1`);
+            writeFileSync(log, "after the copy\n");
+          };
+          const isOpenFirst = moment === "after it is opened";
+          if (!isOpenFirst)
+            context.mock.method(fixture.registry.descriptors, "review", firstWrite, { times: 1 });
+          await costOf(() => writeFileSync(log, ""));
+          assert.equal(task.source.openFiles, JOBS + 1, "it may be deleted at any time");
+          const costs = isOpenFirst ? [await costOf(firstWrite)] : [];
+          while (costs.length < 30) costs.push(await costOf(() => undefined));
+          if (!isCopied) assert.ok(!costs.includes("search"));
+          const lines = isCopied ? ["job-21.log", "after the copy"] : ["job-21.log"];
+          assert.deepEqual(fixture.sink.lines().slice(JOBS), lines);
+        });
 });
 
 suite("a new or deleted directory among many", () => {
