@@ -905,3 +905,12 @@ test("an entry is watched although one site has no log directory yet", async (t)
   await agent.run("echo 2 > blog/logs/b.log; rm blog/logs/b.log");
   assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["blog/logs/b.log"]]);
 });
+
+test("a rotated log that a script copies to the next number, and then replaces, is shipped once", async (t) => {
+  const agent = await start(t, { before: "echo 1 > a.log" });
+  for (const next of [2, 3, 4]) {
+    const steps = ["[ ! -f a.log.1 ] || cp a.log.1 a.log.2", "mv a.log a.log.1", `echo ${next} > a.log`];
+    await agent.run([":", ...steps].join("; sleep 0.03; "), { polls: 20 });
+  }
+  assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4"], []]);
+});

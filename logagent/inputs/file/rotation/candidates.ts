@@ -19,9 +19,11 @@ import {
   fileKeyOf,
   hasMtimeOf,
   isArchive,
+  KERNEL_TICK_MS,
   keepsMtime,
   msOf,
   type NamedFile,
+  wasRenamed,
 } from "../../../files/times.ts";
 import {
   type BytesHash,
@@ -35,6 +37,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
+import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
 import {
   isCopyWrittenAgain,
@@ -98,6 +101,8 @@ export class CandidateSearch {
   readonly view: DirectoryView;
   readonly places: ReadonlyMap<Checkpoint, PlaceOrFd>;
   readonly paths: ReadonlyMap<string, PathFacts>;
+  /** Returns what inotify has reported until now. */
+  readonly names: () => NameLog;
   readonly options: SearchOptions;
   readonly origins: Origins;
   /** By {@link stableKeyOf}: the archives that checkpoints refer to. */
@@ -108,7 +113,7 @@ export class CandidateSearch {
   readonly #linkTarget = memoize((path: string) => this.context.deps.scans.mounts.linkTarget(path));
 
   constructor(
-    parts: Pick<CandidateSearch, "context" | "findings" | "view" | "places" | "paths">,
+    parts: Pick<CandidateSearch, "context" | "findings" | "view" | "places" | "paths" | "names">,
     options: SearchOptions,
   ) {
     this.context = parts.context;
@@ -116,9 +121,19 @@ export class CandidateSearch {
     this.view = parts.view;
     this.places = parts.places;
     this.paths = parts.paths;
+    this.names = parts.names;
     this.options = options;
     this.origins = new Origins(parts.context, parts.places, options);
     this.#archives = new Set([...parts.places.keys()].flatMap(({ archiveKey }) => archiveKey ?? []));
+  }
+
+  /** Whether inotify has shown all files at a path since the last search, so that no file is suspected for its timestamps. */
+  eventsCover(path: string): boolean {
+    const { context, options } = this;
+    // `searchedAtMs` has a margin for the kernel's coarse clock, which the agent's own times don't need.
+    const searchedAtMs = options.searchedAtMs + KERNEL_TICK_MS;
+    const wasClockSetBack = searchedAtMs > context.deps.clock.wallMs();
+    return !options.isFirst && !wasClockSetBack && this.names().accountsForAllAt(path, searchedAtMs);
   }
 
   /** Finds and classifies the files that are named like rotated files of a path. */
@@ -361,7 +376,8 @@ export class CandidateSearch {
       origin.kind === "new" && !isArchive(file) ? this.#asCopyOfDeleted(file, facts) : undefined;
     if (ofDeleted !== undefined) return ofDeleted;
     const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isArchive(file);
-    if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
+    const wasNeverAtPath = () => this.#wasNeverAtPath(file, facts);
+    if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, wasNeverAtPath)))
       return DUPLICATE;
     if (origin.kind !== "new") return origin;
     const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
@@ -394,6 +410,16 @@ export class CandidateSearch {
         ? DUPLICATE
         : originOfActiveCopy({ size: Number(size), madeNs }, source, context);
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
+  }
+
+  /** Whether the file was created under its present name, as a copy is. */
+  #wasNeverAtPath({ stats }: NamedFile, { path, active }: PathFacts): boolean {
+    if (wasRenamed(stats)) return false;
+    if (stats.birthtimeNs >= (active?.place.stats.birthtimeNs ?? 0n)) return true;
+    const isUnseen = (one: TrackedFile) =>
+      one.logPath === path && one.arrival !== "earlier" && (one.state !== "named" || one.path !== path);
+    const isCovered = msOf(stats.birthtimeNs) >= this.options.searchedAtMs && this.eventsCover(path);
+    return isCovered && !this.names().files.values().some(isUnseen);
   }
 
   /** Undefined unless the file is the copy of a log that `cp` and `rm` have rotated. */

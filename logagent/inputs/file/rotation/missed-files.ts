@@ -19,14 +19,12 @@ import {
   fileKeyOf,
   hasMtimeOf,
   isArchive,
-  KERNEL_TICK_MS,
   lastWriteNs,
   msOf,
   type NamedFile,
   wasRenamed,
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
-import type { NameLog } from "../discovery/name-log.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle } from "../stream/idle-rule.ts";
@@ -97,14 +95,12 @@ export class MissedFiles {
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
-  readonly #names: () => NameLog;
   readonly #behindLinks = new Set<NamedFile>();
   /** The paths of the suspects that are taken for other logs' files. */
   #explained: ReadonlySet<string> = new Set();
 
-  /** Create it after all other searches. `names` returns what inotify has reported until now. */
-  constructor(search: CandidateSearch, names: () => NameLog) {
-    this.#names = names;
+  /** Create it after all other searches. */
+  constructor(search: CandidateSearch) {
     this.#search = search;
     this.#candidates = Map.groupBy(search.findings.candidates, ({ logPath }) => logPath);
   }
@@ -183,7 +179,7 @@ export class MissedFiles {
     const created = (await this.#newFilesIn(former)).filter(
       (file) => file.stats.size > 0n && msOf(file.stats.birthtimeNs) <= atMs && !this.#behindLinks.has(file),
     );
-    const tracked = new Set([...this.#names().files].map(({ logPath }) => logPath));
+    const tracked = new Set([...this.#search.names().files].map(({ logPath }) => logPath));
     const isMissed = (log: string) => this.#search.context.matches(log) && !tracked.has(log);
     const files = created.filter((file) => isMissed(join(dirname(path), basename(file.path))));
     for (const file of files) this.#behindLinks.add(file);
@@ -209,7 +205,7 @@ export class MissedFiles {
   }
 
   #vacatedPaths(): readonly string[] {
-    return [...this.#names().files]
+    return [...this.#search.names().files]
       .filter(({ state, path, logPath }) => state === "moved" || (state === "unsure" && path !== logPath))
       .filter(({ arrival }) => arrival !== "earlier")
       .map(({ logPath }) => logPath)
@@ -297,7 +293,7 @@ export class MissedFiles {
     const { context, places, options } = this.#search;
     if (last === active?.checkpoint || (target !== undefined && dirname(path) !== dirname(target)))
       return false;
-    if (target === undefined && this.#eventsCover(history.path)) return false;
+    if (target === undefined && this.#search.eventsCover(history.path)) return false;
     if (this.#isVacatedCounter(history) && !isNamedAlike(file, history)) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =
@@ -330,15 +326,6 @@ export class MissedFiles {
   /** Whether the path is another log's `app.log.1`, and has no file. A dated name may be a log of its own. */
   #isVacatedCounter({ path, active }: History): boolean {
     return active === undefined && COUNTER.test(path) && this.#search.isRotatedName(path);
-  }
-
-  /** Whether inotify has shown all files at a path since the last search, so that no file is suspected for its timestamps. */
-  #eventsCover(path: string): boolean {
-    const { context, options } = this.#search;
-    // `searchedAtMs` has a margin for the kernel's coarse clock, which the agent's own times don't need.
-    const searchedAtMs = options.searchedAtMs + KERNEL_TICK_MS;
-    const wasClockSetBack = searchedAtMs > context.deps.clock.wallMs();
-    return !options.isFirst && !wasClockSetBack && this.#names().accountsForAllAt(path, searchedAtMs);
   }
 
   #knownIntervals({ path, checkpoints, active }: PathFacts): readonly Interval[] {

@@ -175,7 +175,7 @@ export class Origins {
   }
 
   /** Whether a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`. */
-  isCopyOfRotated(file: NamedFile, checkpoint: Checkpoint, active: NamedFile | undefined): boolean {
+  isCopyOfRotated(file: NamedFile, checkpoint: Checkpoint, wasNeverAtPath: () => boolean): boolean {
     const place = this.#places.get(checkpoint);
     if (
       file.stats.size === 0n ||
@@ -195,8 +195,7 @@ export class Origins {
       const isBackup =
         file.stats.size > REPEAT_BYTES_MAX && file.stats.size < size && file.stats.mtimeNs <= ctimeNs;
       const isTemporary = nlink === 0n || currentPath(fd)?.endsWith(".tmp") === true;
-      const isMoved =
-        isTemporary && !wasRenamed(file.stats) && file.stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
+      const isMoved = isTemporary && wasNeverAtPath();
       return (
         (isBackup || isMoved) &&
         this.#context.peek(file, (copy) => beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))))

@@ -58,7 +58,11 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     { ...options, postponedPaths },
   ))
     paths.set(path, { path, checkpoints: [], active: undefined });
-  const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
+  const names = () => {
+    streams.watches?.drain();
+    return streams.names;
+  };
+  const candidates = new CandidateSearch({ findings, view, places, paths, context, names }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
   const wanted: {
@@ -106,10 +110,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     await learnedNames.find(facts, isInWindow);
     await datedTargets.find(facts, isInWindow);
   }
-  const missedFiles = new MissedFiles(candidates, () => {
-    streams.watches?.drain();
-    return streams.names;
-  });
+  const missedFiles = new MissedFiles(candidates);
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (isInWindow !== undefined) await missedFiles.find(facts, isInWindow);
