@@ -79,6 +79,8 @@ export class WatermarkWriter {
   #keyDueMs = Number.POSITIVE_INFINITY;
   #gapDueMs = { file: 0, key: 0 };
   #isDenied = false;
+  /** The key says that it may have gaps that the file lacks. */
+  #isKeyAhead = false;
   #stop: StoredWatermarks["stop"] = "none";
   #written:
     | {
@@ -291,6 +293,11 @@ export class WatermarkWriter {
       });
       this.#savedChanges = changes;
       this.#savedInstance = instances[0];
+      if (this.#isKeyAhead) {
+        // Otherwise the next run would restore gaps that have been closed since.
+        this.#written = undefined;
+        this.#writeKeyBy(0);
+      }
       return undefined;
     } catch (error) {
       // The checkpoints report a failing data disk.
@@ -334,8 +341,9 @@ export class WatermarkWriter {
     // With older checkpoints, the next run would report a loss for a deleted file that the key shows as shipped.
     await Promise.all(this.#deps.sinks.map(({ checkpoints }) => checkpoints.persisted()));
     // The next run must recognize the key as its own, and must not start from an earlier watermark.
-    const failure = await this.#writeFile();
-    const savedInstance = failure === undefined ? undefined : this.#savedInstance;
+    this.#isKeyAhead = false;
+    this.#isKeyAhead = (await this.#writeFile()) !== undefined;
+    const savedInstance = this.#isKeyAhead ? this.#savedInstance : undefined;
     const value = JSON.stringify({ ...stored, savedInstance } satisfies StoredWatermarks);
     const timeout = new AbortController();
     void sleepUnlessAborted(clock, timeoutMs, timeout).then(() => timeout.abort("timed out"));

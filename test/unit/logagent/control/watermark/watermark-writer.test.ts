@@ -411,3 +411,18 @@ test("a gap that only the key has, because the disk has filled up, survives a re
   );
   assert.equal(writer.ledger.gaps.length, 1);
 });
+
+test("a gap that closes after the disk has room again stays closed after a crash", async (t) => {
+  const host = hostFixture(t);
+  const { writer, kill } = await host.start();
+  const open = t.mock.method(host.disk, "open", () => Promise.reject(new Error("disk full")));
+  host.report({ entry: "/log/*", topic: "web", path: "/log/a", fate: "possibly-lost", cause: "gone" });
+  await host.clock.advance(1_000);
+  open.mock.restore();
+  await host.clock.advance(20_000);
+  for (const item of writer.ledger.items) writer.ledger.replace(item, undefined);
+  await host.clock.advance(10_000);
+  kill();
+  assert.equal(JSON.parse(host.puts.at(-1)!).gaps.length, 1, "the key is written only once a minute");
+  assert.deepEqual((await host.start()).writer.ledger.gaps, []);
+});
