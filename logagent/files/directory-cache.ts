@@ -77,6 +77,12 @@ export class DirectoryCache {
     return this.#cache.get(folder)?.mtimeNs !== mtimeNs;
   }
 
+  /** The subdirectories that a search covers, as of the last listing. */
+  subfoldersOf(folder: string): readonly string[] {
+    const all = this.#cache.get(folder)?.listing.folders ?? [];
+    return all.slice(0, SUBFOLDERS_MAX).filter((one) => this.#mounts.refusalBehind(one) === undefined);
+  }
+
   /** Drops a listing that has turned out to be stale. */
   forget(folder: string): void {
     this.#cache.delete(folder);

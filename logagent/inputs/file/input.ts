@@ -170,7 +170,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
         this.#scheduler.requestTick(this, Math.max(0, quiet.dueMs - clock.monotonicMs()));
       },
       enter: (folder) => watcher.enter(this, folder),
-      exit: (folder) => watcher.exit(this, folder),
+      recheck: (folder) => watcher.recheck(this, folder),
       admits: (folders) => watcher.admits(this, folders),
       covers: (folders) => watcher.covers(this, folders, scans.mounts),
       drain: () => watcher.drain(),

@@ -41,7 +41,7 @@ interface Header {
 /** Lines encoded between yields to the event loop. */
 const LINES_PER_STEP = 250;
 const BUFFERS_KEPT_MAX = 8;
-/** They take about 5 MB. */
+/** Only the lines of this many checkpoints, the oldest, are cached. That takes about 5 MB. */
 const LINES_KEPT_MAX = 10_000;
 
 /** One version of a checkpoint. Exactly-once delivery replaces its stamps without telling the store, so they are compared. */

@@ -138,8 +138,8 @@ export class Watcher {
     if (paths.size < OWN_FOLDERS_MAX || paths.has(path) || mayShare) this.#start(this.#join(target, path));
   }
 
-  /** Call this for a directory that was removed from a set that `watch()` has got. */
-  exit(target: HintTarget, path: string): void {
+  /** Call this for a directory that was added to or removed from a set that `watch()` has got. */
+  recheck(target: HintTarget, path: string): void {
     this.#ofTarget.get(target)?.unchecked.add(path);
   }
 
@@ -155,7 +155,7 @@ export class Watcher {
 
   /**
    * Sets the directories that `target` gets hints for, and retries those that could not be watched before. A set that the last call
-   * had too is not read again, so its changes need `enter()` and `exit()`.
+   * had too is not read again, so its changes need `recheck()`.
    */
   watch(target: HintTarget, wanted: readonly ReadonlySet<string>[]): void {
     const subscription = getOrCompute(this.#ofTarget, target, newSubscription);
@@ -185,8 +185,11 @@ export class Watcher {
   /** Stops the hints about directories to `target`. */
   forget(target: HintTarget): void {
     // A rename that is read meanwhile makes it join another directory.
-    do this.watch(target, []);
-    while (this.#ofTarget.get(target)?.paths.size !== 0);
+    const paths = this.#ofTarget.get(target)?.paths ?? new Set();
+    while (paths.size > 0) {
+      for (const path of paths) this.recheck(target, path);
+      this.watch(target, []);
+    }
     this.#ofTarget.delete(target);
   }
 

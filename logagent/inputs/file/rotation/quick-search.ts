@@ -73,10 +73,13 @@ export function isCopiedSince(
   const isFound = someRotatedFile(checkpoint, isFresh, deps.scans.mounts);
   if (isFound === false && entry.rotated !== undefined) return undefined;
   // A copy adds a name to its directory. So does the log's own creation, which does not count.
+  const isRecent = (changedNs = 0n) =>
+    changedNs > checkpoint.birthtimeNs && Math.ceil(msOf(changedNs)) >= sinceMs;
   const hasNewName = (folder: string) => {
+    const { folders } = deps.scans;
     const changedNs = folderMtimeNs(folder) ?? 0n;
-    const isRecent = changedNs > checkpoint.birthtimeNs && Math.ceil(msOf(changedNs)) >= sinceMs;
-    return isRecent || deps.scans.folders.hasChanged(folder, changedNs);
+    if (isRecent(changedNs) || folders.hasChanged(folder, changedNs)) return true;
+    return folders.subfoldersOf(folder).some((one) => isRecent(folderMtimeNs(one)));
   };
   return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }

@@ -63,9 +63,9 @@ async function isIsolatedNewFile(
   const earlier = [...names].flatMap((name) => [...deps.checkpoints.ofPath(name)]);
   if (earlier.some((other) => other.entry === entry.path)) return false;
   for (const folder of names.values().map(dirname)) {
-    if (!(await neighbors.hasNoSuspect(folder, known))) return false;
+    if (!(await neighbors.isIsolatedIn(folder, names, known))) return false;
     // A log's rotated files may also be in a subdirectory.
-    if (neighbors.hasRelative(folder, names) || neighbors.hasRelative(dirname(folder), names)) return false;
+    if (neighbors.hasRelatedLog(dirname(folder), names)) return false;
   }
   return true;
 }
@@ -78,6 +78,6 @@ async function isIsolatedDeletion(stream: Stream, known: Known, streams: Streams
   if (file.path !== undefined) return false;
   const names = new Set([stream.logPath]);
   for (const folder of foldersOf(file.checkpoint))
-    if (!(await neighbors.hasNoSuspect(folder, known)) || neighbors.hasRelative(folder, names)) return false;
+    if (!(await neighbors.isIsolatedIn(folder, names, known))) return false;
   return true;
 }

@@ -188,7 +188,8 @@ export class ScanPlanner {
     this.#sameNames.remember(undefined);
     this.#matchedPaths.replace(within, pathsOf(present));
     this.trustsFolders &&= hasNoLinks && folders.every((one) => this.folders.has(one));
-    for (const folder of this.#folders.replace(within, folders)) streams.watches?.exit(folder);
+    const removed = this.#folders.replace(within, folders);
+    for (const folder of [...folders, ...removed]) streams.watches?.recheck(folder);
     this.#setWatched(this.isWatched && hasNoLinks, folders);
     const closed = await applyLocations(findings, streams, {
       ...options,

@@ -10,6 +10,7 @@ import {
   keysOfRotated,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
+import { hasChangedSince, SUBFOLDERS_MAX } from "../../../files/directory-cache.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Hint } from "../discovery/hints.ts";
@@ -30,7 +31,8 @@ interface Folder {
   events: number;
   /** `unusable`: it has too many files, or a name that can't be read. */
   listing: "none" | "complete" | "unusable";
-  hasSubfolder: boolean;
+  /** They have no complete watch, so only their timestamps show a change. A deleted one stays. */
+  readonly subfolders: Set<string>;
   /** Those of the listing, of later events, and of the entry's logs that were in it. A deleted name stays. */
   readonly names: NameIndex;
   /** The files that may be suspects. */
@@ -69,7 +71,7 @@ export class Neighbors {
     const path = dirname(hint.path);
     const folder = this.#folders.get(path);
     if (folder === undefined) return;
-    if (hint.isFolder === true) folder.hasSubfolder = true;
+    if (hint.isFolder === true) folder.subfolders.add(hint.path);
     else {
       folder.names.add(hint.path);
       folder.unchecked.add(hint.path);
@@ -92,39 +94,41 @@ export class Neighbors {
   }
 
   /**
-   * Whether the directory has nothing that a search might take for a rotated file under any name: only active logs, the scan's
-   * matches, and old files. If in doubt, it has such a suspect.
+   * Whether the directory has nothing that a search might take for a rotated file or the original of the log with these names. That
+   * means no related name, and only active logs, the scan's matches and old files. False if in doubt.
    */
-  async hasNoSuspect(path: string, known: Known): Promise<boolean> {
+  async isIsolatedIn(path: string, names: ReadonlySet<string>, known: Known): Promise<boolean> {
     await this.#list(path, known.matches);
     const folder = this.#listed(path);
-    if (folder === undefined || folder.hasSubfolder) return false;
+    if (folder === undefined || folder.subfolders.size > 0) return false;
     for (const file of folder.unchecked) {
       if (this.#isSuspect(file, folder, known)) return false;
       folder.unchecked.delete(file);
     }
-    return true;
+    return !folder.names.hasRelativeOf(names);
   }
 
-  /**
-   * Whether one of a log's names looks like a rotated name of another log or file of the directory, or the other way round. That covers the
-   * directory's files only after `hasNoSuspect`.
-   */
-  hasRelative(path: string, names: ReadonlySet<string>): boolean {
+  /** Whether one of the names looks like a rotated name of a log of this directory, or the other way round. It lists no directory. */
+  hasRelatedLog(path: string, names: ReadonlySet<string>): boolean {
     return this.#folderAt(path)?.names.hasRelativeOf(names) ?? true;
   }
 
   /**
-   * For a log whose directory is too large to be read at once: false if the events show that no file there is named after it.
-   * Without a listing it is true, and the next full scan makes one.
+   * For a log whose directory is too large to be read at once: false if no file there is named after it, and no subdirectory has
+   * changed since its creation. It reads the queued events. Without a listing it is true, and the next full scan makes one.
    */
-  mayHaveCopyOf({ path, folder: movedTo }: Checkpoint): boolean {
+  mayHaveCopyOf({ path, folder: movedTo, birthtimeNs }: Checkpoint): boolean {
+    const { entry, deps } = this.#task.context;
     const folder = dirname(path);
-    const hasOtherFolders = movedTo !== undefined || this.#task.context.entry.rotated !== undefined;
+    const hasOtherFolders = movedTo !== undefined || entry.rotated !== undefined;
     if (hasOtherFolders || this.#watched?.has(folder) !== true) return true;
     const listed = this.#listed(folder);
     if (listed === undefined) this.#wanted.add(folder);
-    return listed?.names.hasRelativeOf(new Set([path])) ?? true;
+    if (listed === undefined || listed.subfolders.size > SUBFOLDERS_MAX) return true;
+    const hasChanged = (subfolder: string) =>
+      deps.scans.mounts.refusalBehind(subfolder) === undefined &&
+      hasChangedSince(subfolder, msOf(birthtimeNs));
+    return listed.names.hasRelativeOf(new Set([path])) || listed.subfolders.values().some(hasChanged);
   }
 
   /** Call this in each full scan. */
@@ -154,7 +158,7 @@ export class Neighbors {
       sinceMs: deps.clock.monotonicMs(),
       events: 0,
       listing: "none",
-      hasSubfolder: false,
+      subfolders: new Set(),
       names: new NameIndex(),
       unchecked: new Set(),
     };
@@ -174,7 +178,7 @@ export class Neighbors {
     } = await this.#task.context.deps.scans.folders.list(path);
     // An event follows for each name that has vanished from a watched directory.
     const isTooUnsure = !folder.isWatched && (vanished.length > 0 || files.size > UNWATCHED_FILES_MAX);
-    folder.hasSubfolder ||= folders.length > 0;
+    for (const subfolder of folders) folder.subfolders.add(subfolder);
     folder.listing = isComplete && !isTooUnsure ? "complete" : "unusable";
     if (folder.listing === "unusable") return;
     for (const [ino, file] of files) {

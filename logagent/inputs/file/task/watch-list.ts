@@ -28,7 +28,7 @@ export interface TaskWatches {
   /** The watch of a file has ended. */
   onEnd(file: OpenFile, cause: "changed" | "revoked"): void;
   enter(folder: string): void;
-  exit(folder: string): void;
+  recheck(folder: string): void;
   admits(folders: ReadonlySet<string>): boolean;
   covers(folders: readonly string[]): boolean;
   drain(): void;

@@ -49,7 +49,7 @@ const DEAF = ({ clock }: SourceFixture): TaskWatches => ({
   files: new FileWatches({ clock, watchOnce: () => ({ close: () => undefined }) }),
   onEnd: () => undefined,
   enter: () => undefined,
-  exit: () => undefined,
+  recheck: () => undefined,
   admits: () => true,
   covers: () => false,
   drain: () => undefined,

@@ -55,7 +55,7 @@ async function jobs(context: TestContext, glob: string, others: readonly string[
       change();
       await tick();
       if (timing.nextSearchMs !== nextSearchMs) return "search";
-      assert.ok(timing.isPartial || timing.scans === scans);
+      if (timing.scans > scans && !timing.isPartial) return "full scan";
       return list.mock.callCount() > 0 ? "listing" : "none";
     },
   };
@@ -109,30 +109,43 @@ suite("a new or deleted log among many in one directory", () => {
 
 suite("a new log in a directory that is too large to be read for its copies", () => {
   const fillers = Array.from({ length: 100 }, (_, index) => `${"x".repeat(200)}-${index}`);
-  for (const moment of ["after it is opened", "between the scan's stat and its open"])
-    for (const isCopied of [false, true])
-      for (const others of [[], ["archive/old"]])
-        test(`is written ${isCopied ? "and copied " : ""}${moment}, with ${others.length} subdirectories`, async (context) => {
+  const cases = [
+    { name: "is read without a search" },
+    { name: "is read without a search beside a subdirectory", others: ["archive/old"] },
+    { name: "waits for its copy", copy: "job-21.log.1" },
+    { name: "waits for its copy in a subdirectory", others: ["archive/old"], copy: "archive/job-21.log.1" },
+  ];
+  for (const { name, others = [], copy } of cases)
+    for (const isOpenFirst of [true, false])
+      for (const isBusy of [true, false]) {
+        const moment = isOpenFirst ? "after it is opened" : "between the scan's stat and its open";
+        test(`${name}, if it is written ${moment}${isBusy ? " while another job starts" : ""}`, async (context) => {
           const { fixture, task, write, costOf } = await jobs(context, "*.log", [...fillers, ...others]);
           const log = fixture.path("job-21.log");
           const firstWrite = () => {
             execFileSync("sleep", ["0.03"]);
             write("job-21.log");
-            if (!isCopied) return;
-            copyFileSync(log, `${log}.1`);
+            if (isBusy) writeFileSync(fixture.path("other.log"), "");
+            if (copy === undefined) return;
+            copyFileSync(log, fixture.path(copy));
             writeFileSync(log, "after the copy\n");
           };
-          const isOpenFirst = moment === "after it is opened";
           if (!isOpenFirst)
             context.mock.method(fixture.registry.descriptors, "review", firstWrite, { times: 1 });
           await costOf(() => writeFileSync(log, ""));
           assert.equal(task.source.openFiles, JOBS + 1, "it may be deleted at any time");
           const costs = isOpenFirst ? [await costOf(firstWrite)] : [];
           while (costs.length < 30) costs.push(await costOf(() => undefined));
-          if (!isCopied) assert.ok(!costs.includes("search"));
-          const lines = isCopied ? ["job-21.log", "after the copy"] : ["job-21.log"];
+          // Beside a subdirectory, each new name starts a search.
+          if (copy === undefined && !(isBusy && others.length > 0))
+            assert.deepEqual(
+              costs.filter((cost) => cost !== "none" && cost !== "listing"),
+              [],
+            );
+          const lines = copy === undefined ? ["job-21.log"] : ["job-21.log", "after the copy"];
           assert.deepEqual(fixture.sink.lines().slice(JOBS), lines);
         });
+      }
 });
 
 suite("a new or deleted directory among many", () => {
