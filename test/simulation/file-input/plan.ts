@@ -144,7 +144,8 @@ export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]):
     const race: Operation = { op: "poll", afterCalls: rng.below(CALLS_PER_POLL), during: end };
     return [{ op: "append", log }, ...(rng.chance(0.3) ? [race] : end), op];
   });
-  return withinSupportedConditions({ ...scenario, inotify, ops });
+  const size = rng.chance(0.3) && { isLarge: true };
+  return withinSupportedConditions({ ...scenario, inotify: { ...inotify, ...size }, ops });
 }
 
 /** The supported scenario of a seed, with an idle hour before some of the changes that replace a log. */

@@ -56,6 +56,8 @@ export interface InotifySettings {
   readonly queueMax?: number;
   /** The log directory starts without subdirectories, which would rule out a partial scan. */
   readonly isFlat?: boolean;
+  /** Directories have the size of thousands of names, so the agent doesn't read them outside a scan. */
+  readonly isLarge?: boolean;
 }
 
 /** The options of the entry. records/entry.ts has their values. */

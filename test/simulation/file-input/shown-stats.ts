@@ -16,6 +16,7 @@ export function showAsWorld(
       ctimeNs: 0n,
       ctimeMs: 0n,
       birthtimeNs: IMAGE_BTIME_NS + 1n,
+      ...(world.hasLargeFolders && { size: 1_000_000n }),
     });
   const inode = world.byRealIno(BigInt(stats.ino));
   if (inode !== undefined) show(stats, inode);

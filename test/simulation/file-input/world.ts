@@ -25,7 +25,7 @@ export interface WorldOptions {
   readonly tickMs: number;
   readonly hasBirthTimes: boolean;
   readonly reportsNames?: true;
-  readonly inotify?: { readonly isFlat?: boolean };
+  readonly inotify?: { readonly isFlat?: boolean; readonly isLarge?: boolean };
   /** The names that programs log to. */
   readonly lanes: readonly string[];
   /** Absent if programs write plain lines. */
@@ -90,6 +90,10 @@ export class World {
 
   byRealIno(ino: bigint): Inode | undefined {
     return this.#inodes.find((inode) => inode.realIno === ino);
+  }
+
+  get hasLargeFolders(): boolean {
+    return this.#options.inotify?.isLarge === true;
   }
 
   /** A folder's mtime. It changes whenever a name is added or removed. */
