@@ -19,8 +19,11 @@ import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "./context.ts";
 import type { TaskWatches } from "./watch-list.ts";
 
-/** With more files than this in a directory that is not watched, one search costs less than checking each. */
-const UNWATCHED_FILES_MAX = 1_000;
+/**
+ * A directory with more files is left to the search, which yields to the event loop. The limit is lower if each scan would have
+ * to index them again.
+ */
+const FILES_MAX = { watched: 20_000, unwatched: 1_000 } as const;
 /** A listing is dropped after this time or this many events, which bounds the memory for deleted names and quiet directories. */
 const KEPT = { ms: 60_000, events: 10_000 } as const;
 
@@ -152,7 +155,7 @@ export class Neighbors {
     const { entry, deps } = this.#task.context;
     const isWatched = this.#watched?.has(path) === true;
     const logs = [...deps.checkpoints.ofFolder(path)].filter((one) => one.entry === entry.path);
-    if (!isWatched && logs.length > UNWATCHED_FILES_MAX) return undefined;
+    if (logs.length > filesMax({ isWatched })) return undefined;
     const folder: Folder = {
       isWatched,
       sinceMs: deps.clock.monotonicMs(),
@@ -177,7 +180,7 @@ export class Neighbors {
       vanished = [],
     } = await this.#task.context.deps.scans.folders.list(path);
     // An event follows for each name that has vanished from a watched directory.
-    const isTooUnsure = !folder.isWatched && (vanished.length > 0 || files.size > UNWATCHED_FILES_MAX);
+    const isTooUnsure = files.size > filesMax(folder) || (!folder.isWatched && vanished.length > 0);
     for (const subfolder of folders) folder.subfolders.add(subfolder);
     folder.listing = isComplete && !isTooUnsure ? "complete" : "unusable";
     if (folder.listing === "unusable") return;
@@ -203,6 +206,10 @@ export class Neighbors {
     const tracked = this.#task.names.at(path);
     return tracked?.state === "named" && tracked.arrival === "created" && tracked.logPath === path;
   }
+}
+
+function filesMax({ isWatched }: Pick<Folder, "isWatched">): number {
+  return isWatched ? FILES_MAX.watched : FILES_MAX.unwatched;
 }
 
 const SEVERAL = Symbol("several paths");
