@@ -121,7 +121,7 @@ suite("an empty directory is no loss if its container", () => {
       node.write("a", "one");
       const fd = openSync(node.logOf("a"), "r");
       const owner = { entry: node.fixture.path("var/log/pods/*/*/*.log"), topic: "t" };
-      node.held.add({ fd, stats: statOpenFile(fd), logPath: node.logOf("a"), owner, wasKnown: false });
+      node.held.add({ fd, stats: statOpenFile(fd), logPath: node.logOf("a"), owner, hadCheckpoint: "none" });
       removeContainer(node, "a");
     });
     await node.run(120_000, 5_000);

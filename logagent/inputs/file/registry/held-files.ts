@@ -14,10 +14,11 @@ import type { PathOwners } from "../discovery/owners.ts";
 export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
   readonly logPath: string;
   readonly owner: Pick<Checkpoint, "entry" | "topic">;
-  /** It has had a checkpoint. If it has none any more, it is finished. */
-  wasKnown: boolean;
-  /** An exception to that: the merge may discard an offline task's checkpoint, and leave the file to the next scan of its path. */
-  readonly isProvisional?: boolean;
+  /**
+   * The checkpoint that it has had. A file that no longer has its `regular` one is finished. The merge may discard an offline task's
+   * `provisional` one, and leave the file to the next scan of its path.
+   */
+  hadCheckpoint: "none" | "provisional" | "regular";
   /** A task's file counts against the open file limit, and is released before its pod's volume is unmounted. */
   readonly claims?: Disposable;
 }
@@ -87,8 +88,8 @@ export class HeldFiles implements Disposable {
   releaseFinished(checkpoints: Checkpoints): void {
     for (const file of this.#files.values()) {
       const checkpoint = checkpointOfHeld(file, checkpoints);
-      file.wasKnown ||= checkpoint !== undefined;
-      const stats = file.wasKnown ? unlessSystemError(() => fstatSync(file.fd)) : undefined;
+      if (checkpoint !== undefined && file.hadCheckpoint === "none") file.hadCheckpoint = "regular";
+      const stats = file.hadCheckpoint !== "none" ? unlessSystemError(() => fstatSync(file.fd)) : undefined;
       if (stats?.nlink !== 0) continue;
       if (checkpoint !== undefined && (!isDone(checkpoint) || checkpoint.offset !== stats.size)) continue;
       if (checkpoint !== undefined) this.#watchUntilFreed(file, checkpoint.id);
@@ -124,8 +125,8 @@ export class HeldFiles implements Disposable {
 }
 
 /** Call this for a file that has no checkpoint now. */
-export function isFinished({ wasKnown, isProvisional }: HeldFile): boolean {
-  return wasKnown && isProvisional !== true;
+export function isFinished({ hadCheckpoint }: HeldFile): boolean {
+  return hadCheckpoint === "regular";
 }
 
 /** The checkpoint of the file's last stream, even if an agent has taken the file for gone. */

@@ -38,7 +38,7 @@ export function takeHeldFiles(held: HeldFiles, streams: Streams): void {
         held.take(file);
         resumeDeleted(file, checkpoint, streams);
         // The events no longer track a known file, so one that they show as deleted is another.
-        if (known === undefined && !file.wasKnown) explainDeletion(file.logPath, streams);
+        if (known === undefined && file.hadCheckpoint === "none") explainDeletion(file.logPath, streams);
       }
     }
   }
@@ -93,13 +93,12 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
   const ofStandby = held.all.filter(({ claims }) => claims === undefined).toArray();
   for (const { fd, stream, checkpoint } of wanted.slice(0, Math.max(0, descriptors.free - ofStandby.length)))
     unlessSystemError(() => {
-      const file = {
+      const file: HeldFile & { readonly claims: DisposableStack } = {
         stats: statOpenFile(fd),
         fd: openSync(`/proc/self/fd/${fd}`, "r"),
         logPath: stream.logPath,
         owner: context.ownerFor({ path: stream.logPath }),
-        wasKnown: true,
-        isProvisional: stream.isActive && wasChangedOffline(checkpoint),
+        hadCheckpoint: stream.isActive && wasChangedOffline(checkpoint) ? "provisional" : "regular",
         claims: new DisposableStack(),
       };
       file.claims.use(descriptors.claim());
@@ -114,7 +113,7 @@ function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {
 
 /** Undefined if the file's lines are not owed, or are those of another stream. */
 function checkpointOfUnseen(file: HeldFile, { context }: Streams): Checkpoint | undefined {
-  const { fd, logPath, wasKnown } = file;
+  const { fd, logPath, hadCheckpoint } = file;
   const { checkpoints, onFound } = context.deps;
   if (isFinished(file) || context.startsAtEnd) return undefined;
   const stats = statOpenFile(fd);
@@ -122,7 +121,7 @@ function checkpointOfUnseen(file: HeldFile, { context }: Streams): Checkpoint | 
   // A position may have a known file under an earlier device or inode number.
   const others = [
     ...Array.from(checkpoints.ofPath(logPath)).filter(
-      ({ isCompressed }) => wasKnown || isCompressed === true,
+      ({ isCompressed }) => hadCheckpoint !== "none" || isCompressed === true,
     ),
     ...unambiguousActivePaths(logPath).flatMap((log) => [...checkpoints.ofPath(log)]),
   ];

@@ -54,7 +54,7 @@ export async function holdFiles(
         ...opened,
         logPath: file.logPath,
         owner: context.ownerFor({ path: file.logPath }),
-        wasKnown: false,
+        hadCheckpoint: "none",
       });
   }
   return leftOut;
