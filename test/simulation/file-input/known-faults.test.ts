@@ -279,7 +279,7 @@ suite("not yet true: there is no false alarm", () => {
         poll,
         poll,
         { op: "preallocate" },
-        { op: "poll", afterCalls: 11, during: [{ op: "copytruncate", gap: false }] },
+        { op: "poll", afterCalls: 20, during: [{ op: "copytruncate", gap: false }] },
       ],
     },
   );
