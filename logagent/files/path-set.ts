@@ -18,12 +18,8 @@ export class PathSet {
   }
 
   in({ roots }: Subtrees): readonly string[] {
-    if (this.#children === undefined) {
-      this.#children = new Map();
-      for (const path of this.#paths) link(path, this.#children);
-    }
     const reached = new Set(roots);
-    for (const path of reached) for (const child of this.#children.get(path) ?? []) reached.add(child);
+    for (const path of reached) for (const child of this.#index.get(path) ?? []) reached.add(child);
     return [...reached].filter((path) => this.#paths.has(path));
   }
 
@@ -33,9 +29,17 @@ export class PathSet {
     for (const path of before) this.#paths.delete(path);
     for (const path of found) {
       this.#paths.add(path);
-      if (this.#children !== undefined) link(path, this.#children);
+      link(path, this.#index);
     }
     return before.filter((path) => !this.#paths.has(path));
+  }
+
+  get #index(): Map<string, Set<string>> {
+    if (this.#children === undefined) {
+      this.#children = new Map();
+      for (const path of this.#paths) link(path, this.#children);
+    }
+    return this.#children;
   }
 }
 

@@ -340,8 +340,9 @@ export class WatermarkWriter {
     this.#instances = [...new Set([instance, ...this.#instances])].slice(0, INSTANCES_MAX);
     // With older checkpoints, the next run would report a loss for a deleted file that the key shows as shipped.
     await Promise.all(this.#deps.sinks.map(({ checkpoints }) => checkpoints.persisted()));
-    // The next run must recognize the key as its own, and must not start from an earlier watermark.
+    // This write replaces the key, so the file's write must not ask for another.
     this.#isKeyAhead = false;
+    // The next run must recognize the key as its own, and must not start from an earlier watermark.
     this.#isKeyAhead = (await this.#writeFile()) !== undefined;
     const savedInstance = this.#isKeyAhead ? this.#savedInstance : undefined;
     const value = JSON.stringify({ ...stored, savedInstance } satisfies StoredWatermarks);

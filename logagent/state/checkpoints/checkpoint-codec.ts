@@ -78,11 +78,11 @@ export function snapshotOf(
     let line = lines.get(checkpoint);
     if (line === undefined || line.mirrored !== mirrored || line.committed !== committed) {
       // The other nested fields are replaced, never mutated.
-      const content =
+      const frozen =
         encoded++ < LINES_PER_STEP
           ? encodeCheckpoint(checkpoint)
           : { ...checkpoint, account: { ...account } };
-      line = { content, mirrored, committed };
+      line = { content: frozen, mirrored, committed };
       // A shipment counts its bytes in the account without telling the store.
       if (offset >= seen && files.length < LINES_KEPT_MAX) lines.set(checkpoint, line);
     }
