@@ -33,13 +33,16 @@ export class FakeNode implements AsyncDisposable {
   readonly kubeletDir = temporaryFolder("kubelet");
   readonly pods = new Set<FakePod>();
   url = "";
+  /** The responses about claims wait for this promise. */
+  claimsDelay: Promise<void> = Promise.resolve();
   readonly #watches = new Set<ServerResponse>();
   #version = 1;
   #isDown = false;
   readonly #server = createServer(({ url = "" }, response) => {
     const claim = /persistentvolumeclaims\/([^?]+)/.exec(url)?.[1];
     if (this.#isDown) response.writeHead(503).end();
-    else if (claim !== undefined) response.end(JSON.stringify({ spec: { volumeName: `pv-${claim}` } }));
+    else if (claim !== undefined)
+      void this.claimsDelay.then(() => response.end(JSON.stringify({ spec: { volumeName: `pv-${claim}` } })));
     else if (url.includes("watch=")) {
       this.#watches.add(response.on("close", () => this.#watches.delete(response)));
       response.flushHeaders();

@@ -278,6 +278,20 @@ inNamespace(import.meta.filename, () => {
       assert.deepEqual(host.losses(), []);
     });
 
+    test("a file in a shared claim has the pod in its name before the API server has returned that pod's claim", async () => {
+      await using host = await start();
+      const old = host.node.run("old", { kind: "csi", claim: "shared", app: "shop" });
+      old.write(1);
+      await host.holds(old);
+      host.node.claimsDelay = Promise.withResolvers<void>().promise;
+      const next = host.node.run("next", { kind: "csi", claim: "shared", app: "shop" });
+      const last = host.node.run("last", { kind: "disk", app: "shop" });
+      last.write(1);
+      await host.holds(last);
+      next.write(1, { file: "next.log" });
+      assertOwnMetadata(await host.hasLinesOf([old, next, last]));
+    });
+
     test("a persistent volume resumes if its pod was deleted while no agent ran", async () => {
       await using host = await start();
       const old = host.node.run("old", { kind: "csi", claim: "data", app: "shop" });

@@ -62,9 +62,13 @@ export function earlierWriter(
  * The mounts of the pods whose name is in a file's path, below the mount path. The longest name wins, because `web-2.log` also has
  * the name `web`. `path` is as the container sees it.
  */
-export function namedIn(path: string, mounts: readonly PodMount[]): readonly PodMount[] {
+export function namedIn(
+  path: string,
+  mounts: readonly PodMount[],
+  wasSelected: (mount: PodMount) => boolean,
+): readonly PodMount[] {
   // An unselected pod's files are not shipped, so it must not take `app.log` just because it is named `app`.
-  const distinct = mounts.filter(({ pod, volume }) => volume !== undefined || pod.includes("-"));
+  const distinct = mounts.filter((mount) => mount.pod.includes("-") || wasSelected(mount));
   const named = distinct.filter(({ pod, path: mountPath }) =>
     new RegExp(`[/_.-]${pod.replaceAll(".", "\\.")}(?![a-z0-9])`, "i").test(path.slice(mountPath.length)),
   );

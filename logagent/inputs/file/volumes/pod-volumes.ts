@@ -400,7 +400,12 @@ export class PodVolumes implements LinkedVolumes {
     if (mounts.length <= 1) return mounts[0];
     const linked = this.#links.get(folder ?? "")?.mount.uid;
     // A StatefulSet's pods reuse their names.
-    const named = namedIn(path.slice(`${this.#deps.owners.links}/${folder}`.length), mounts);
+    const named = namedIn(
+      path.slice(`${this.#deps.owners.links}/${folder}`.length),
+      mounts,
+      // A claim's volume is known only after a request, and stays known when the pod loses its label.
+      (mount) => mount.volume !== undefined || this.#entriesFor(mount).length > 0,
+    );
     const likely = named.length > 0 ? named : mounts;
     // A suspended folder has no link, although the pod that it was linked to still runs.
     const isBeingRead = ({ cached }: PodMount) => cached.isRead === true && !this.#hasExited(cached);
