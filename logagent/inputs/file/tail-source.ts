@@ -359,7 +359,7 @@ export class TailSource {
     await this.#scan();
     pollNow([...this.files].filter((file) => !file.showsChanges));
     await this.#tailer.pollDue();
-    if (barrier !== undefined && !this.#scanner.mayHaveMissedFiles) this.#watermark.noteEnds(barrier);
+    if (barrier !== undefined) this.#watermark.noteEnds(barrier, this.#scanner.doubts);
   }
 
   async #findTargets(catchUp: CatchUp): Promise<void> {
@@ -368,9 +368,8 @@ export class TailSource {
     await this.#pollChanged();
     if (catchUp.goal.kind === "once")
       for (const file of this.files) this.shipping.encodings.checkShipped(file);
-    const needsScan =
-      catchUp.goal.kind === "restart" ? this.#scanner.isStale : this.#scanner.mayHaveMissedFiles;
-    if (!needsScan && !this.#stopping.signal.aborted) catchUp.fixTargets();
+    if (this.#stopping.signal.aborted) return;
+    catchUp.fixTargets(catchUp.goal.kind === "restart" ? this.#scanner.stalePaths : this.#scanner.doubts);
   }
 
   async #pollChanged(): Promise<void> {
@@ -399,7 +398,8 @@ export class TailSource {
       } finally {
         const endedAtMs = clock.monotonicMs();
         const cpuMs = clock.cpuMs && clock.cpuMs() - cpuBeforeMs;
-        this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale: this.#scanner.isStale });
+        const isStale = this.#scanner.stalePaths.length > 0;
+        this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale });
       }
     };
     this.#tailer.scanStarted();

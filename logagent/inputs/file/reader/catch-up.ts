@@ -1,10 +1,12 @@
 import { mayHideLines } from "../../../../conf/diagnostics/problems.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
+import type { Barrier } from "../../barrier.ts";
 import type { Backlog, StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { metadataWaitProblems } from "../task/missing-metadata.ts";
-import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
+import { bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
+import { type Doubt, SearchCoverage } from "./search-coverage.ts";
 import type { Shipping } from "./ship.ts";
 
 /** At a final stop, an unfinished record is complete once its file has not grown for this long. */
@@ -23,6 +25,8 @@ const FAILED_READS_MAX = 1;
 export class CatchUp {
   readonly goal: StopGoal;
   readonly #shipping: Shipping;
+  readonly #began: Barrier;
+  readonly #coverage: SearchCoverage;
   /** The streams that have not reached their target. A target is infinite while the size is unknown. */
   #targets: Map<Stream, number> | undefined;
   #fixedAtMs = 0;
@@ -30,6 +34,9 @@ export class CatchUp {
   constructor(goal: StopGoal, shipping: Shipping) {
     this.goal = goal;
     this.#shipping = shipping;
+    const { clock } = shipping.context.deps;
+    this.#began = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent: true };
+    this.#coverage = new SearchCoverage(shipping.streams);
   }
 
   get hasTargets(): boolean {
@@ -50,10 +57,10 @@ export class CatchUp {
     }
   }
 
-  /** Call this after a search and a poll of all files. Does nothing if another scan may find more streams. */
-  fixTargets(): void {
+  /** Call this after a search and a poll of all files. Does nothing if another scan may find more streams from before the stop. */
+  fixTargets(doubts: readonly Doubt[]): void {
     const { streams, context } = this.#shipping;
-    if (streams.all.some(awaitsScan)) return;
+    if (this.#coverage.add(this.#began, doubts) === undefined) return;
     this.#fixedAtMs = context.deps.clock.monotonicMs();
     this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
   }

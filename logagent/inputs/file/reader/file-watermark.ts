@@ -8,9 +8,10 @@ import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
-import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
+import { bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
 import type { Streams } from "../task/streams.ts";
 import { hasUnsettledWrite } from "./same-size-write.ts";
+import { type Doubt, SearchCoverage } from "./search-coverage.ts";
 
 /** The end of a stream whose size is not known yet. */
 const WHOLE = Number.POSITIVE_INFINITY;
@@ -19,6 +20,7 @@ const WHOLE = Number.POSITIVE_INFINITY;
 export class FileWatermark {
   scanned: Barrier | undefined;
   readonly #streams: Streams;
+  readonly #coverage: SearchCoverage;
   /** By checkpoint, because a scan may replace the stream object. */
   readonly #pending = new Map<Checkpoint, PendingEnds<number>>();
   /** By stream key: the files that waited as possible copies at the last barrier. They had no checkpoint. */
@@ -27,12 +29,15 @@ export class FileWatermark {
 
   constructor(streams: Streams) {
     this.#streams = streams;
+    this.#coverage = new SearchCoverage(streams);
   }
 
-  /** Call this after a poll of all files and then a search, both later than the barrier. Does nothing if they may have missed lines. */
-  noteEnds(barrier: Barrier): void {
+  /** Call this after a poll of all files and then a search, both later than `newest`. Passes no barrier whose lines they may have missed. */
+  noteEnds(newest: Barrier, doubts: readonly Doubt[]): void {
     this.#reportUnrecordedLosses();
-    if (this.obstacle !== undefined || this.#streams.all.some(awaitsScan)) return;
+    if (this.obstacle !== undefined) return;
+    const barrier = this.#coverage.add(newest, doubts);
+    if (barrier === this.scanned) return;
     const waiting = new Map<string, Lag>();
     for (const stream of this.#streams.all) {
       // A file that has waited keeps its own watermark, even if that is undefined.

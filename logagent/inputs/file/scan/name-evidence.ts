@@ -33,6 +33,7 @@ import type { Hint } from "../discovery/hints.ts";
 import { type NameLog, TRACKED_FILES_MAX, type TrackedFile } from "../discovery/name-log.ts";
 import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
+import type { Doubt } from "../reader/search-coverage.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -81,11 +82,12 @@ export class NameEvidence {
     return { names: this.#log, newFolders: this.#newFolders };
   }
 
-  /** Whether a file from before the last scan is not accounted for. */
-  get isBehind(): boolean {
-    if (this.#containers.isWaiting) return true;
-    const oldest = this.#log.files.values().find((file) => !this.#waitsAsCopy(file));
-    return oldest !== undefined && oldest.firstEvent <= this.#scannedEvents;
+  /** The files from before the last scan that are not accounted for. A file stays the same doubt when it is renamed. */
+  get doubts(): readonly Doubt[] {
+    const files = [...this.#log.files]
+      .filter((file) => file.firstEvent <= this.#scannedEvents && !this.#waitsAsCopy(file))
+      .flatMap((file) => [file, file.logPath]);
+    return this.#containers.isWaiting ? [this.#containers, ...files] : files;
   }
 
   add(hint: Hint): void {

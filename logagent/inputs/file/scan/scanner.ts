@@ -4,6 +4,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { KERNEL_TICK_MS, msOf } from "../../../files/times.ts";
 import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
+import type { Doubt } from "../reader/search-coverage.ts";
 import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -52,14 +53,14 @@ export class Scanner {
     this.evidence = new NameEvidence(streams, this.planner.pattern);
   }
 
-  /** Files were renamed during the last scan, so the next one should follow soon. */
-  get isStale(): boolean {
-    return this.#racedScans.values().some((scans) => scans <= RACED_SCANS_MAX);
+  /** Files of these paths were renamed during the last scan, so the next one should follow soon. */
+  get stalePaths(): readonly string[] {
+    return [...this.#racedScans].flatMap(([path, scans]) => (scans <= RACED_SCANS_MAX ? path : []));
   }
 
-  /** Like `isStale`, however long that has lasted. An archive that is still being written has this effect too. */
-  get mayHaveMissedFiles(): boolean {
-    return this.#racedScans.size > 0 || this.evidence.isBehind;
+  /** Where the last scan may have missed files, however long that has lasted. An archive that is still being written counts too. */
+  get doubts(): readonly Doubt[] {
+    return [...this.#racedScans.keys(), ...this.evidence.doubts];
   }
 
   get mayOpenMore(): boolean {

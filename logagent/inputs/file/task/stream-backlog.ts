@@ -3,12 +3,6 @@ import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "./streams.ts";
 
-/** Whether another scan may find more streams at its path. */
-export function awaitsScan({ pendingSearch, checkpoint, state, isLeaving, isOpen }: Stream): boolean {
-  if (isOpen) return isLeaving || pendingSearch?.waitsUntilMs !== undefined;
-  return state === "queued" && checkpoint === undefined;
-}
-
 export function knownSize(stream: Stream, { files }: Streams): number {
   const { seen = 0, doubted = 0 } = stream.checkpoint ?? {};
   // A file may have given up its descriptor while it was unreadable.
