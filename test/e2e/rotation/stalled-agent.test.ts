@@ -665,6 +665,20 @@ suite("a deployment that switches a directory symlink while no agent runs", () =
   });
 });
 
+suite("the days that a symlink has pointed to while no agent ran are shipped from their archives", () => {
+  for (const [path, link] of Object.entries({
+    "access.log": "ln -sfn 2027/01/$day/access.log access.log",
+    "today/access.log": "ln -sfn 2027/01/$day today",
+  }))
+    test(path, async (t) => {
+      const begin = (day: string) => `day=${day}; mkdir -p 2027/01/$day; ${link}; echo $day > ${path}`;
+      const agent = await start(t, { entries: [{ path }], before: begin("01") });
+      const steps = [begin("02"), "gzip 2027/01/01/*", begin("03"), "gzip 2027/01/02/*"];
+      await agent.runWhileStopped([":", ...steps].join("; sleep 0.03; "));
+      assert.deepEqual([agent.lines(), agent.losses()], [["01", "02", "03"], []]);
+    });
+});
+
 suite("behind a directory symlink that is not switched, another program's new log is no loss", () => {
   for (const [name, before, ...steps] of [
     [

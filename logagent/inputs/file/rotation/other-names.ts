@@ -308,8 +308,10 @@ export class DatedTargets {
 
   async #pathsLike(target: string, folder: string): Promise<readonly string[]> {
     const { suffix, template } = changingPartOf(target);
-    if (!isDate(suffix)) return [join(folder, basename(target))];
-    return (await this.#search.view.withTemplate(folder, template)).map(({ path }) => path);
+    const alike = (await this.#search.view.withTemplate(folder, template)).map(({ path }) => path);
+    if (isDate(suffix)) return alike;
+    const plain = join(folder, basename(target));
+    return [plain, ...alike.filter((path) => isCompressedName(path) && uncompressedPath(path) === plain)];
   }
 }
 
