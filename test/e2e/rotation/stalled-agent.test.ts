@@ -665,6 +665,14 @@ suite("a deployment that switches a directory symlink while no agent runs", () =
   });
 });
 
+test("a new log behind a directory symlink is a possible loss if the link is switched before the scan", async (t) => {
+  const before = "mkdir -p r0/log r1/log; ln -s r0 current; echo 0 > current/log/a.log";
+  const agent = await start(t, { entries: [{ path: "current/log/*.log" }], before });
+  const steps = ["echo 1 > current/log/b.log", "ln -sfn r1 current", "echo 2 > current/log/b.log"];
+  await agent.run([":", ...steps].join("; sleep 0.03; "));
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["0", "2"], ["current/log/a.log"]]);
+});
+
 suite("the days that a symlink has pointed to while no agent ran are shipped from their archives", () => {
   for (const [path, link] of Object.entries({
     "access.log": "ln -sfn 2027/01/$day/access.log access.log",

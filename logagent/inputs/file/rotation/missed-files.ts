@@ -174,13 +174,15 @@ export class MissedFiles {
       : [...new Set([...ofPath, ...(await this.#leftBehind(switched, path))])];
   }
 
-  /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events have shown. */
+  /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events will report. */
   async #leftBehind({ former, atMs }: LinkSwitch, path: string): Promise<readonly NamedFile[]> {
     const created = (await this.#newFilesIn(former)).filter(
       (file) => file.stats.size > 0n && msOf(file.stats.birthtimeNs) <= atMs && !this.#behindLinks.has(file),
     );
     const tracked = new Set([...this.#search.names().files].map(({ logPath }) => logPath));
-    const isMissed = (log: string) => this.#search.context.matches(log) && !tracked.has(log);
+    // A file behind the new link would be taken for the one in the events.
+    const isReportedByEvents = (log: string) => tracked.has(log) && statOf(log) === undefined;
+    const isMissed = (log: string) => this.#search.context.matches(log) && !isReportedByEvents(log);
     const files = created.filter((file) => isMissed(join(dirname(path), basename(file.path))));
     for (const file of files) this.#behindLinks.add(file);
     return files;
