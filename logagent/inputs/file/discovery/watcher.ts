@@ -339,6 +339,7 @@ export class Watcher {
         const path = `${folder.path === "/" ? "" : folder.path}/${name}`;
         this.#followRename(folder, event);
         notify(folder, { kind: "name", path, change, isFolder, cookie });
+        if (!isFolder && change !== "created") this.#unlinked(path);
       } else this.#leftPath(folder);
     }
     if (event.kind === "name" && !event.isFolder) return;
@@ -360,6 +361,12 @@ export class Watcher {
   #leftPath(folder: Folder): void {
     this.#stop(folder);
     notify(folder, { kind: "names", path: folder.path });
+  }
+
+  /** A symlink's directory gets no event when the link goes, and its names would still be reported under the link's path. */
+  #unlinked(path: string): void {
+    const folder = this.#folders.get(path);
+    if (folder?.watch !== undefined) this.#leftPath(folder);
   }
 
   /** The targets of a file's old directory join its new one, until their next `watch()`. */

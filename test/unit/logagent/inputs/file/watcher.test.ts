@@ -172,6 +172,17 @@ test("a directory keeps its watch when another path to it is dropped", async (co
   assert.deepEqual(take(), ["names link", "deleted logs/app.log"]);
 });
 
+test("a deleted symlink's path gets no more events of its directory", async (context) => {
+  const { root, folder, log, watcher, target, take } = await watched(context);
+  const link = join(root, "link");
+  symlinkSync(folder, link);
+  watcher.watch(target, [new Set([root, folder, link])]);
+  take();
+  rmSync(link);
+  rmSync(log);
+  assert.deepEqual(take(), ["deleted link", "names link", "deleted logs/app.log"]);
+});
+
 test("a watch does not cover a network mount", async (context) => {
   const { folder, watcher, target } = await watched(context);
   assert.equal(watcher.covers(target, [folder], mounted("nfs4")), false);
