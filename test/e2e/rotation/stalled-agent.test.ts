@@ -9,6 +9,7 @@ import { compileAllowList } from "../../../logagent/files/open.ts";
 import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
 import { watchedFoldersMax } from "../../../logagent/inputs/file/discovery/watch-limits.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
+import { followPaths } from "../../../logagent/inputs/file/follow-paths.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
 import { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
@@ -47,10 +48,8 @@ async function start(
     openMetadata: (context) => openMetadataSource(context, undefined),
     allow: compileAllowList([fixture.path(allow)]),
   };
-  const startTasks = () =>
-    entries.map(
-      (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
-    );
+  const config = () => entries.map((one) => fixture.entry({ ...one, path: fixture.path(one.path) }));
+  const startTasks = () => config().map((entry) => new TailTask(entry, deps, scheduler));
   const tasks = startTasks();
   t.after(async () => {
     for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
@@ -88,6 +87,7 @@ async function start(
       for (const task of tasks.splice(0)) await task.stop({ drain: false, signal: t.signal });
       if (typeof command === "string") exec(command);
       else command();
+      await followPaths(config(), deps);
       tasks.push(...startTasks());
       await run(":", { polls: 20 });
     },
@@ -685,6 +685,51 @@ suite("the days that a symlink has pointed to while no agent ran are shipped fro
       await agent.runWhileStopped([":", ...steps].join("; sleep 0.03; "));
       assert.deepEqual([agent.lines(), agent.losses()], [["01", "02", "03"], []]);
     });
+});
+
+suite("a log whose first path no longer leads to it is shipped once, in order and without an alarm", () => {
+  const release = (number: number) => `mkdir -p r${number}; ln -s ../real r${number}/log`;
+  const layouts = {
+    "after its release is removed": {
+      from: "r*/log/*.log",
+      to: "r*/log/*.log",
+      change: `${release(1)}; rm -r r0`,
+    },
+    "after the entry changes from a link to its target": {
+      from: "r0/log/*.log",
+      to: "real/*.log",
+      change: ":",
+    },
+    "after the entry changes from a directory to its link": {
+      from: "real/*.log",
+      to: "r0/log/*.log",
+      change: ":",
+    },
+  };
+  for (const [name, { from, to, change }] of Object.entries(layouts))
+    for (const options of [
+      "create compress",
+      "copytruncate compress delaycompress",
+      "copytruncate olddir=old",
+    ])
+      test(`${name}, with ${options}`, async (t) => {
+        const entries = [{ path: from }];
+        const config = `printf '%s\\n' "$PWD/real/a.log {" 'rotate 9' ${options} '}' | tr = ' ' > config`;
+        const before = `mkdir -p real/old; ${release(0)}; ${config}; echo 0 > real/a.log`;
+        const agent = await start(t, { entries, before });
+        let line = 0;
+        const write = () => `sleep 0.03; echo ${++line} >> real/a.log; sleep 0.03`;
+        const rotate = () =>
+          `${write()}; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; ${write()}`;
+        await agent.run(rotate());
+        entries[0] = { path: to };
+        await (from === to ? agent.run(change) : agent.runWhileStopped(change));
+        await agent.run(rotate());
+        await agent.run(rotate());
+        await agent.runWhileStopped(`${rotate()}; ${rotate()}`);
+        const written = Array.from({ length: line + 1 }, (_, index) => `${index}`);
+        assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [written, [], []]);
+      });
 });
 
 suite("behind a directory symlink that is not switched, another program's new log is no loss", () => {

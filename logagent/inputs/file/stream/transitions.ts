@@ -99,6 +99,8 @@ export type StreamEvent =
   | { readonly kind: "vanished" }
   /** The stream's file is in this directory, under any name. Undefined: the directory of its path. */
   | { readonly kind: "moved"; readonly folder: string | undefined }
+  /** The entry now matches the stream's log under another path. */
+  | { readonly kind: "pathReplaced"; readonly path: string }
   /** The same file has another device, inode number or creation time. */
   | { readonly kind: "renumbered"; readonly identity: FileIdentity }
   /** Without creation times: no file with its inode number has its bytes, so that number no longer identifies it. */
@@ -317,6 +319,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "moved":
       changes.folder = event.folder;
+      return;
+
+    case "pathReplaced":
+      changes.path = event.path;
       return;
 
     case "renumbered":
