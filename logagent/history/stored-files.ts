@@ -216,7 +216,10 @@ function hasMovedTo(checkpoint: Checkpoint, { role, stats, listing, context }: C
   const { writtenAtMs, archiveKey, fingerprint, tail, offset } = checkpoint;
   const mount = role === "live" ? context.deps.scans.mounts.mountOf(checkpoint.path) : undefined;
   const mayBeCopiedUp = mount !== undefined && mayRenumber(mount, checkpoint) && !isDetached(checkpoint);
-  if ((role !== "rotated" && !mayBeCopiedUp) || isDone(checkpoint) || archiveKey !== undefined) return false;
+  if (role !== "rotated" && !mayBeCopiedUp) return false;
+  // A finished file may have got a late line, but not after the task has seen it go.
+  const isSettled = archiveKey !== undefined || (isDone(checkpoint) && checkpoint.presence !== "present");
+  if (isSettled) return false;
   // An older file of the log may start with the same banner.
   if (writtenAtMs === undefined || Math.ceil(msOf(stats.mtimeNs)) < writtenAtMs) return false;
   const original = listing.find((file) => isFileOf(checkpoint, file));

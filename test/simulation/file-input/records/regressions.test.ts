@@ -279,6 +279,16 @@ test("a replay finds a file that overlayfs has just copied up", () =>
     ops: [poll, ackAll, { op: "copy up" }, { op: "replay withheld" }],
   }));
 
+test("a replay finds a small rotated file that has just got a late line and been compressed", () =>
+  assertHolds({
+    format: "json",
+    rules: { oneIn: 2 },
+    ops: [
+      ...[lines, poll, rotate, poll, ackAll, poll, poll, poll, poll],
+      ...([{ op: "append to rotated" }, { op: "compress" }, replay] as const),
+    ],
+  }));
+
 test("a replay fails for a deleted file's withheld record that waited for its next line", () =>
   assertHolds({
     format: "multiline",
