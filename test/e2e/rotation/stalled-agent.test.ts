@@ -732,6 +732,62 @@ suite("a log whose first path no longer leads to it is shipped once, in order an
       });
 });
 
+suite("an entry that replaces one with a symlink takes over no other log that the link has pointed to", () => {
+  const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+  async function startSwitched(t: TestContext, [older, newer]: readonly string[]) {
+    const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "current/*.log" }];
+    const before = `mkdir -p ${older} ${newer}; ln -s ${older} current; echo 0 > current/a.log`;
+    const agent = await start(t, { entries, before });
+    await agent.run(`sleep 0.03; ln -sfn ${newer} current; sleep 0.03; echo 1 > current/a.log`);
+    return { agent, entries };
+  }
+
+  for (const folders of [
+    ["open", "secret"],
+    ["secret", "open"],
+    ["open", "open/secret"],
+  ]) {
+    const secret = folders.find((folder) => folder !== "open");
+    const write = `echo 2 >> open/a.log; echo password=3 >> ${secret}/a.log`;
+
+    test(`if another entry redacts it, after ${folders.join(" and ")}`, async (t) => {
+      const { agent, entries } = await startSwitched(t, folders);
+      entries.splice(0, 1, { path: "open/*.log" }, { path: `${secret}/*.log`, redact });
+      await agent.runWhileStopped(write);
+      assert.deepEqual(agent.lines().toSorted(), ["***", "0", "1", "2"]);
+    });
+
+    test(`if no entry selects it, after ${folders.join(" and ")}`, async (t) => {
+      const { agent, entries } = await startSwitched(t, folders);
+      entries[0] = { path: "open/*.log" };
+      await agent.runWhileStopped(write);
+      assert.deepEqual(agent.lines(), ["0", "1", "2"]);
+    });
+  }
+
+  test("if it is in the same directory", async (t) => {
+    const entries = [{ path: "links/a.log" }];
+    const pointTo = (name: string) =>
+      `sleep 0.03; ln -sfn ../real/${name} links/a.log; echo ${name} > links/a.log`;
+    const agent = await start(t, { entries, before: `mkdir links real; ${pointTo("secret.log")}` });
+    await agent.run(pointTo("a.log"));
+    entries[0] = { path: "real/a.log" };
+    await agent.runWhileStopped("echo password=1 >> real/secret.log; echo 2 >> real/a.log");
+    assert.deepEqual(agent.lines(), ["secret.log", "a.log", "2"]);
+  });
+});
+
+test("a shipped file of a removed entry with a symlink is no loss once it has been rotated away", async (t) => {
+  const entries = [{ path: "link/*.log" }];
+  const agent = await start(t, { entries, before: "mkdir real; ln -s real link; echo 0 > real/a.log" });
+  entries[0] = { path: "real/*.log" };
+  await agent.runWhileStopped("sleep 0.03; mv real/a.log real/a.log.1");
+  await agent.run("sleep 0.03; echo 1 > real/a.log");
+  await agent.run("rm real/a.log.1");
+  await agent.runWhileStopped(":");
+  assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+});
+
 suite("behind a directory symlink that is not switched, another program's new log is no loss", () => {
   for (const [name, before, ...steps] of [
     [

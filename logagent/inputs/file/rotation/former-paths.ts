@@ -1,54 +1,63 @@
-// A stream keeps the path at which it was found. With symlinks, one log has several paths, and the entry may lose the one in its
-// checkpoints: a deployment removes `releases/1/log`, or the config changes from `current/log` to `releases/*/log`. The search goes
-// by path, so it would then take the log's shipped rotated files for unknown ones.
+// A stream keeps the path at which it was found. With directory symlinks, one log has several paths, and the entry may lose the one in
+// its checkpoints: a deployment removes `releases/1/log`, or the config changes from `current/log` to `releases/*/log`. The search
+// goes by path, so it would then take the log's shipped rotated files for unknown ones.
 
 import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { realPathOf } from "../../../files/stat.ts";
+import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
+import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import type { MatchedFile } from "./findings.ts";
 
-/** Moves the checkpoints of such a log to the path that matches now. Call this in a task's first scan. Rejects with the signal's reason. */
-export async function leaveFormerPaths(
+/**
+ * If a matched file's checkpoint has a path that no longer leads an entry to it, gives that checkpoint and those of the file's rotated
+ * files the path that matches now. Call this in a task's first scan. Rejects with the signal's reason.
+ */
+export async function moveToMatchedPaths(
   present: ReadonlyMap<string, MatchedFile>,
   streams: Streams,
   options: Abortable,
 ): Promise<void> {
-  const { checkpoints, clock, volumes } = streams.context.deps;
+  const { context } = streams;
+  const { checkpoints, clock, registry, volumes } = context.deps;
   if (volumes !== undefined) return;
-  const matched = new Set(present.values().flatMap(({ paths }) => paths));
-  const moves = new Map<Checkpoint, string>();
   const slice = new TimeSlice(clock);
-  for (const folder of new Set(present.values().map(({ paths: [first = ""] }) => dirname(first)))) {
+  for (const { paths, stats } of present.values()) {
     if (slice.isOver) await slice.yieldTurn(options);
-    const real = realPathOf(folder) ?? folder;
-    for (const checkpoint of checkpoints.ofFolder(real)) {
-      if (matched.has(checkpoint.path) || realFolderOf(checkpoint) !== real) continue;
-      const path = join(folder, basename(checkpoint.path));
-      if (matched.has(path) && isFormerPath(checkpoint.path, { isLinked: real !== folder }, streams))
-        moves.set(checkpoint, path);
-    }
-  }
-  for (const [former, moved] of Map.groupBy(moves, ([{ path }]) => path)) {
-    const all = [...checkpoints.ofPath(former)];
-    if (!all.every((checkpoint) => mayMove(checkpoint, streams))) continue;
-    // Rotated files in other directories follow the newest file.
-    const [, newest] = moved.reduce((a, b) => (b[0].seenAtMs > a[0].seenAtMs ? b : a));
-    for (const checkpoint of all) move(checkpoint, moves.get(checkpoint) ?? newest, streams);
+    const former = registry.checkpointsOf(stats).at(-1)?.path;
+    if (former === undefined || paths.includes(former)) continue;
+    const path = paths.find((one) => basename(one) === basename(former));
+    const folder = path && realPathOf(dirname(path));
+    if (path === undefined || folder === undefined || !isFormerPath(former, { path, folder }, context))
+      continue;
+    const ofLog = [...checkpoints.ofPath(former)].filter((one) => isOfLogIn(folder, one));
+    if (ofLog.every((one) => mayMove(one, streams))) for (const one of ofLog) move(one, path, streams);
   }
 }
 
-/** Whether no entry can get a file at the path again. A log whose real directory was renamed keeps its path. */
+/** `path` is the log's matching path, and `folder` its real directory. A log whose real directory was renamed keeps its path. */
 function isFormerPath(
-  path: string,
-  { isLinked }: { readonly isLinked: boolean },
-  { context }: Streams,
+  former: string,
+  { path, folder }: { readonly path: string; readonly folder: string },
+  context: SourceContext,
 ): boolean {
-  if (context.deps.owners.ownerOf(path) === undefined) return !context.matches(path);
-  return isLinked && !context.isForeign(path) && realPathOf(dirname(path)) === undefined;
+  const { owners, scans } = context.deps;
+  // A link to a file may have pointed to other logs in the same directory.
+  if (scans.mounts.linkTarget(former) !== undefined) return false;
+  if (owners.ownerOf(former) === undefined) return !context.matches(former);
+  const isBehindLink = folder !== dirname(path);
+  return isBehindLink && !context.isForeign(former) && realPathOf(dirname(former)) === undefined;
+}
+
+/** The link may also have pointed to other directories. Their logs may belong to other entries, with other redaction rules. */
+function isOfLogIn(folder: string, checkpoint: Checkpoint): boolean {
+  const own = realFolderOf(checkpoint);
+  if (own === folder) return true;
+  // An `olddir` has no file with the log's own name.
+  return dirname(own) === folder && statOf(join(own, basename(checkpoint.path))) === undefined;
 }
 
 /** Without a creation time, the path is a part of a file's identity. */

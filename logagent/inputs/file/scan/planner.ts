@@ -15,7 +15,7 @@ import type {
   PathFacts,
   SearchOptions,
 } from "../rotation/findings.ts";
-import { leaveFormerPaths } from "../rotation/former-paths.ts";
+import { moveToMatchedPaths } from "../rotation/former-paths.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import {
@@ -127,7 +127,7 @@ export class ScanPlanner {
       this.#sameNames.remember(stamp);
       return nothingNew;
     }
-    if (this.#isFirstSearch) await leaveFormerPaths(present, streams, options);
+    if (this.#isFirstSearch) await moveToMatchedPaths(present, streams, options);
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
