@@ -1,4 +1,4 @@
-import { type BigIntStats, realpathSync } from "node:fs";
+import { type BigIntStats, lstatSync, realpathSync } from "node:fs";
 import { unlessSystemError } from "../../base/errors.ts";
 import { statFile } from "../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../state/checkpoints/checkpoint.ts";
@@ -15,6 +15,12 @@ export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> 
 /** Undefined: the path does not exist, or access is denied. */
 export function statOf(path: string): BigIntStats | undefined {
   return unlessSystemError(() => statFile(path));
+}
+
+/** False only if the name is certainly gone. It follows no link. A name that is not UTF-8 is decoded with U+FFFD, so no stat finds it. */
+export function mayExist(path: string): boolean {
+  if (path.includes("\ufffd")) return true;
+  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) !== true;
 }
 
 /** Whether the path still leads to this file. The device is ignored, because it may change at a reboot. */

@@ -788,6 +788,19 @@ test("a shipped file of a removed entry with a symlink is no loss once it has be
   assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
 });
 
+suite("after a directory symlink is replaced by one to the same directory, a short-lived log", () => {
+  const before = "mkdir real; ln -s real r0; echo 0 > r0/a.log";
+  for (const [name, last, expected] of [
+    ["is shipped if it is renamed", "mv r0/b.log r0/done", [["0", "1"], []]],
+    ["is a possible loss if it is deleted", "rm r0/b.log", [["0"], ["r0/b.log"]]],
+  ] as const)
+    test(name, async (t) => {
+      const agent = await start(t, { entries: [{ path: "r[0-9]/*.log" }], before });
+      await agent.run(`ln -sfn real r0; sleep 0.03; echo 1 > r0/b.log; sleep 0.03; ${last}`);
+      assert.deepEqual([agent.lines(), agent.lostPaths()], expected);
+    });
+});
+
 suite("behind a directory symlink that is not switched, another program's new log is no loss", () => {
   for (const [name, before, ...steps] of [
     [

@@ -6,6 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, openInotify } from "../../../files/inotify.ts";
 import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
+import { mayExist } from "../../../files/stat.ts";
 import { Subtrees } from "../../../files/subtrees.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
 import { HintRelays } from "./hint-relays.ts";
@@ -366,7 +367,8 @@ export class Watcher {
   /** A symlink's directory gets no event when the link goes, and its names would still be reported under the link's path. */
   #unlinked(path: string): void {
     const folder = this.#folders.get(path);
-    if (folder?.watch !== undefined) this.#leftPath(folder);
+    // A new link may lead to the same directory, whose queued events must then still count.
+    if (folder?.watch !== undefined && !mayExist(path)) this.#leftPath(folder);
   }
 
   /** The targets of a file's old directory join its new one, until their next `watch()`. */

@@ -10,9 +10,8 @@
 //
 // A directory of the glob that is deleted before a scan has entered it is a possible loss too.
 
-import { type BigIntStats, lstatSync } from "node:fs";
+import type { BigIntStats } from "node:fs";
 import { basename, dirname } from "node:path";
-import { unlessSystemError } from "../../../../base/errors.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   isCompressedName,
@@ -23,7 +22,7 @@ import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts
 import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
-import { realPathOf, statOf } from "../../../files/stat.ts";
+import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
 import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
@@ -82,7 +81,7 @@ export class NameEvidence {
     return { names: this.#log, newFolders: this.#newFolders };
   }
 
-  /** The files from before the last scan that are not accounted for. A file stays the same doubt when it is renamed. */
+  /** The files from before the last scan that are not accounted for: by path, and by their object, which a rename does not change. */
   get doubts(): readonly Doubt[] {
     const files = [...this.#log.files]
       .filter((file) => file.firstEvent <= this.#scannedEvents && !this.#waitsAsCopy(file))
@@ -429,12 +428,6 @@ function exampleOf(pattern: string, letter: string): string {
   return pattern.replace(/\[([^\]])[^\]]*\]|\?|\*+/g, (wild, first = letter) =>
     wild.startsWith("*") ? letter + letter : first,
   );
-}
-
-/** A name that is not UTF-8 is decoded with U+FFFD, so no stat finds it. The scan reports it as a problem. */
-function mayExist(path: string): boolean {
-  if (path.includes("\ufffd")) return true;
-  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) !== true;
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {
