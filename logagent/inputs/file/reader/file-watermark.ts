@@ -18,6 +18,7 @@ const WHOLE = Number.POSITIVE_INFINITY;
 
 /** Which barriers the streams of a task have passed. It only observes them. */
 export class FileWatermark {
+  /** The newest barrier whose lines are all in known streams. */
   scanned: Barrier | undefined;
   readonly #streams: Streams;
   readonly #coverage: SearchCoverage;
@@ -38,7 +39,9 @@ export class FileWatermark {
     if (this.obstacle !== undefined) return;
     const barrier = this.#coverage.add(newest, doubts);
     if (barrier === this.scanned) return;
-    const waiting = new Map<string, Lag>();
+    // A file that an unsure search has not listed may have been renamed during it.
+    const unsure = new Set(doubts);
+    const waiting = new Map(this.#waiting.entries().filter(([, { path = "" }]) => unsure.has(path)));
     for (const stream of this.#streams.all) {
       // A file that has waited keeps its own watermark, even if that is undefined.
       const { passed } = this.#waiting.get(stream.key) ?? { passed: this.scanned };
@@ -48,6 +51,7 @@ export class FileWatermark {
           path: stream.logPath,
           createdAtMs: Math.floor(stream.age.createdMs),
         });
+      else waiting.delete(stream.key);
       const end = this.#hasUnknownSize(stream)
         ? WHOLE
         : Math.max(knownSize(stream, this.#streams), stream.sentTo);

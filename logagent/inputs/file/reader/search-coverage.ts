@@ -1,5 +1,5 @@
-// A search is unsure of a path whose files change under it. On a busy host nearly every search has such a path, but not the same
-// one. So a point in time counts as searched once each path has had a sure search after it.
+// A search may miss files of a path that changes while it runs, and is then unsure of that path. On a busy host nearly every search
+// has such a path, but not the same one. So a barrier is covered once, for each path, some later search was sure of it.
 
 import type { Barrier } from "../../barrier.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -11,7 +11,9 @@ export type Doubt = string | object;
 /** Combines the searches of one task. A stop and the watermark each have their own. */
 export class SearchCoverage {
   readonly #streams: Streams;
+  /** The barrier of the last search. */
   #searched: Barrier | undefined;
+  /** The last result of `add`. */
   #covered: Barrier | undefined;
   /** By doubt of the last search: the barrier of the last search without it. */
   #sureAt: ReadonlyMap<Doubt, Barrier | undefined> = new Map();

@@ -412,10 +412,11 @@ export class CandidateSearch {
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
   }
 
-  /** Whether the file was created under its present name, as a copy is. */
+  /** Whether the file was never at the log's path, because it was created under its present name, as a copy is. */
   #wasNeverAtPath({ stats }: NamedFile, { path, active }: PathFacts): boolean {
     if (wasRenamed(stats)) return false;
     if (stats.birthtimeNs >= (active?.place.stats.birthtimeNs ?? 0n)) return true;
+    // The file could be a new log that has left the path before it was opened.
     const isUnseen = (one: TrackedFile) =>
       one.logPath === path && one.arrival !== "earlier" && (one.state !== "named" || one.path !== path);
     const isCovered = msOf(stats.birthtimeNs) >= this.options.searchedAtMs && this.eventsCover(path);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { suite, type TestContext, test } from "node:test";
+import { FileWatermark } from "../../../../../logagent/inputs/file/reader/file-watermark.ts";
 import { SearchCoverage } from "../../../../../logagent/inputs/file/reader/search-coverage.ts";
 import type { StopGoal } from "../../../../../logagent/inputs/stop-goal.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
@@ -95,4 +96,25 @@ suite("a barrier is covered", () => {
     await step();
     assert.equal(coverage.add(asked, [moved]), undefined);
   });
+});
+
+test("a file that waits as a possible copy holds the watermark until a search is sure that it is gone", async (context) => {
+  const { fixture, source, barrier, step } = await jobDirectory(context);
+  const [log, copy] = [fixture.path("app.log"), fixture.path("app.1.log")];
+  writeFileSync(log, "header\n");
+  for (let steps = 0; steps < 3; steps += 1) await step();
+  execFileSync("sleep", ["0.03"]);
+  writeFileSync(copy, "header\n");
+  await step();
+  const watermark = new FileWatermark(source.streams);
+  const search = async (doubts: readonly string[]) => {
+    await step();
+    watermark.noteEnds(barrier(), doubts);
+    return watermark.lags().map(({ path }) => path);
+  };
+  assert.deepEqual(await search([]), [copy]);
+  assert.deepEqual(await search([log]), [copy]);
+  renameSync(copy, fixture.path("elsewhere"));
+  assert.deepEqual(await search([copy]), [copy]);
+  assert.deepEqual(await search([]), []);
 });
