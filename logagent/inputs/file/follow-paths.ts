@@ -1,15 +1,17 @@
 import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import { commit } from "./registry/commit.ts";
+import { LinkedPaths } from "./scan/linked-paths.ts";
 import type { StreamEvent } from "./stream/transitions.ts";
 import type { TailDeps } from "./task/context.ts";
 
 /**
  * Sets the entry order of a new config synchronously, then reassigns each checkpoint to the entry that now owns its path. A
- * path's rotated files move with it, so the new task reads them in order. A file that no entry matches keeps its entry. No
- * scan starts until this is done.
+ * path's rotated files move with it, so the new task reads them in order. That entry may match the log through a directory
+ * symlink. A file that no entry matches keeps its entry. No scan starts until this is done.
  */
 export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
@@ -22,8 +24,19 @@ export async function followPaths(
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
     const slice = new TimeSlice(clock);
+    const linked = new LinkedPaths({ owners, clock, scans });
+    const { signal } = new AbortController();
+    const hasNoEntry = ({ entry }: Checkpoint) => owners.known(entry) === undefined;
+    const mayShareFiles = entries.length > 1 || Iterator.from(checkpoints.all()).some(hasNoEntry);
+    for (const entry of mayShareFiles ? entries : []) {
+      // The tasks of this sink keep the links of their entries up to date.
+      const isResolved = owners.aliases.has(entry.path) && owners.known(entry.path) !== undefined;
+      if (!isResolved) await linked.walk(entry, { signal });
+      if (slice.isOver) await slice.yieldTurn();
+    }
     for (const checkpoint of [...checkpoints.all()]) {
-      const entry = owners.newOwnerOf(checkpoint);
+      const path = (hasNoEntry(checkpoint) ? linked.newPathOf(checkpoint) : undefined) ?? checkpoint.path;
+      const entry = owners.newOwnerOf({ path, entry: checkpoint.entry });
       const wasExcluded = checkpoint.entry === EXCLUDED;
       const newOwner = byPath.get(entry ?? "");
       const dispatch = (event: StreamEvent) => commit(checkpoints, { checkpoint }, event);
@@ -31,7 +44,7 @@ export async function followPaths(
       else if (newOwner !== undefined) {
         dispatch({
           kind: "reassigned",
-          owner: { entry: newOwner.path, topic: topicOfFile(newOwner, checkpoint.path) },
+          owner: { entry: newOwner.path, topic: topicOfFile(newOwner, path) },
         });
         if (wasExcluded) dispatch({ kind: "searched", isAtPath: true, atMs: clock.wallMs() });
       }

@@ -50,6 +50,7 @@ async function start(
   };
   const config = () => entries.map((one) => fixture.entry({ ...one, path: fixture.path(one.path) }));
   const startTasks = () => config().map((entry) => new TailTask(entry, deps, scheduler));
+  await followPaths(config(), deps);
   const tasks = startTasks();
   t.after(async () => {
     for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
@@ -90,6 +91,12 @@ async function start(
       await followPaths(config(), deps);
       tasks.push(...startTasks());
       await run(":", { polls: 20 });
+    },
+    /** Starts the task of an entry that was put in front of the others. */
+    async addFirstEntry() {
+      await followPaths(config(), deps);
+      tasks.push(new TailTask(config()[0]!, deps, scheduler));
+      await run(":");
     },
     /** Hands the first task a barrier, and returns it with the logs that have not passed it. */
     async watermark() {
@@ -786,6 +793,98 @@ test("a shipped file of a removed entry with a symlink is no loss once it has be
   await agent.run("rm real/a.log.1");
   await agent.runWhileStopped(":");
   assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+});
+
+suite("of two entries that reach a log through different directory symlinks, the first ships it", () => {
+  const redact = [{ pattern: "password=", replacement: "" }];
+  const link = "mkdir -p r0; ln -s ../real r0/log; ln -s r0 current";
+  function logOf(options: string) {
+    const config = `printf '%s\\n' "$PWD/real/pay.log {" 'rotate 9' ${options} '}' | tr = ' ' > config`;
+    const written = ["0"];
+    const write = () =>
+      `sleep 0.03; echo password=${written.push(`${written.length}`) - 1} >> real/pay.log; sleep 0.03`;
+    const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+    const rotate = () => `${write()}; ${logrotate}; ${write()}`;
+    return { create: `mkdir -p real/old; ${config}; echo 0 > real/pay.log`, written, write, rotate };
+  }
+  async function assertRotatesWell(agent: Awaited<ReturnType<typeof start>>, log: ReturnType<typeof logOf>) {
+    await agent.run(log.rotate());
+    await agent.run(log.rotate());
+    await agent.runWhileStopped(`${log.rotate()}; ${log.rotate()}`);
+    assert.deepEqual([agent.lines(), agent.losses()], [log.written, []]);
+    const others = agent.warnings().filter(({ code }) => code !== "entries-overlap");
+    assert.deepEqual(others, []);
+  }
+
+  for (const [first, second] of [
+    ["current/log/pay.log", "real/*.log"],
+    ["real/pay.log", "current/log/*.log"],
+    ["r[0-9]/log/pay.log", "current/log/*.log"],
+  ] as const)
+    for (const options of ["create compress", "copytruncate olddir=old"]) {
+      const name = `${first} and ${second}, with ${options}`;
+
+      test(`from the start: ${name}`, async (t) => {
+        const log = logOf(options);
+        const entries = [{ path: first, redact }, { path: second }];
+        const agent = await start(t, { entries, before: `${log.create}; ${link}` });
+        // The later entry scans first, as when the other one waits for an exactly-once session.
+        agent.tasks.reverse();
+        await assertRotatesWell(agent, log);
+      });
+
+      test(`once it is added: ${name}`, async (t) => {
+        const log = logOf(options);
+        const entries: NonNullable<Setup["entries"]>[number][] = [{ path: second }];
+        const agent = await start(t, { entries, before: `${log.create}; ${link}` });
+        entries.unshift({ path: first, redact });
+        await agent.addFirstEntry();
+        await assertRotatesWell(agent, log);
+      });
+    }
+
+  test("once its link exists", async (t) => {
+    const log = logOf("copytruncate");
+    const entries = [{ path: "current/log/pay.log", redact }, { path: "real/*.log" }];
+    const agent = await start(t, { entries, before: log.create });
+    await agent.run(link);
+    await assertRotatesWell(agent, log);
+  });
+
+  test("also while a deployment creates its link anew", async (t) => {
+    const log = logOf("copytruncate");
+    const entries = [{ path: "current/log/pay.log", redact }, { path: "real/*.log" }];
+    const agent = await start(t, { entries, before: `${log.create}; ${link}` });
+    await agent.run(`rm current; ${log.write()}`, { polls: 3 });
+    await agent.run(`ln -s r0 current; ${log.write()}`);
+    await assertRotatesWell(agent, log);
+  });
+
+  test("and the second one ships it once that link is gone", async (t) => {
+    const entries = [{ path: "current/log/pay.log" }, { path: "real/*.log" }];
+    const agent = await start(t, { entries, before: `mkdir real; echo 0 > real/pay.log; ${link}` });
+    await agent.run("rm current");
+    await agent.run("sleep 0.03; mv real/pay.log real/pay.log.1; echo 1 > real/pay.log", {
+      polls: 60,
+    });
+    assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+  });
+});
+
+suite("a rotated backlog is shipped after its entry changes", () => {
+  const before = "mkdir -p real/old r0; ln -s ../real r0/log; ln -s r0 current; echo 0 > real/a.log";
+  const paths = ["current/log/*.log", "r[0-9]/log/*.log", "real/*.log"];
+  for (const from of paths)
+    for (const to of paths.filter((path) => path !== from))
+      for (const rotated of ["a.log.1", "old/a.log.1"])
+        test(`from ${from} to ${to}, in ${rotated}`, async (t) => {
+          const entries = [{ path: from }];
+          const agent = await start(t, { entries, before });
+          entries[0] = { path: to };
+          const steps = ["echo 1 >> real/a.log", `mv real/a.log real/${rotated}`, "echo 2 > real/a.log"];
+          await agent.runWhileStopped([":", ...steps].join("; sleep 0.03; "));
+          assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["0", "1", "2"], [], []]);
+        });
 });
 
 suite("after a directory symlink is replaced by one to the same directory, a short-lived log", () => {

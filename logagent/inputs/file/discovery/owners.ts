@@ -9,6 +9,7 @@ import { POD_VOLUMES_FOLDER, readsVolumes, withLinkedPaths } from "../../../../c
 import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { FolderAliases } from "./folder-aliases.ts";
 
 interface Owner {
   readonly path: string;
@@ -43,10 +44,14 @@ const OWNER_CACHE_MAX = 200_000;
 /**
  * Decides which entry ships a path: the first one in the config that matches it and does not exclude it. An entry is
  * identified by its `path`, which is unique within a config. Entries of other sinks count too: a file that an earlier
- * entry redacts must not reach another cluster through a later catch-all entry.
+ * entry redacts must not reach another cluster through a later catch-all entry. So does an earlier entry that matches
+ * the file through a directory symlink.
  */
 export class PathOwners {
   readonly links: string;
+  /** Change them with `setRealPaths`. */
+  readonly aliases: Pick<FolderAliases, "has" | "pathsLike">;
+  readonly #aliases = new FolderAliases();
   readonly #sink: string;
   #version = 0;
   /** By the path of the entry, in config order. */
@@ -64,6 +69,7 @@ export class PathOwners {
   constructor(sink: string = DEFAULT_SINK, links = `/${POD_VOLUMES_FOLDER}`) {
     this.#sink = sink;
     this.links = links;
+    this.aliases = this.#aliases;
   }
 
   /** Call this again whenever the results may have changed. */
@@ -84,6 +90,25 @@ export class PathOwners {
     const [order, byFolder] = [this.#order, this.#byFolder];
     this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
     if (order.keys().some((entry) => !this.#order.has(entry))) this.#formerByFolder = byFolder;
+    this.#aliases.retain((entry) => this.#order.has(entry));
+  }
+
+  /** Sets where the directories of an entry really are. Returns the directories whose files may now have other owners. */
+  setRealPaths(
+    entry: string,
+    realPaths: ReadonlyMap<string, string>,
+    monotonicMs: number,
+  ): readonly string[] {
+    const changed = this.#order.has(entry) ? this.#aliases.set(entry, realPaths, monotonicMs) : [];
+    const isOfOtherEntry = (folder: string) =>
+      this.#byFolder
+        .besides([{ literalPrefix: folder }])
+        .values()
+        .some(({ path }) => path !== entry);
+    if (!changed.some(isOfOtherEntry)) return [];
+    this.#owners.clear();
+    this.#version += 1;
+    return changed;
   }
 
   /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
@@ -92,7 +117,7 @@ export class PathOwners {
     return now.some((pattern) => !excludePaths.includes(pattern));
   }
 
-  /** Increases each time the order is set. */
+  /** Increases each time the owners of paths may have changed. */
   get version(): number {
     return this.#version;
   }
@@ -149,12 +174,22 @@ export class PathOwners {
 
   /**
    * Like `ownerOf`, for an entry's task. For a removed entry, a path without an owner keeps the one from before the last
-   * removal. So its last search still finds its files, and takes none from an entry that was removed with it.
+   * removal. So its last search still finds its files, and takes none from an entry that was removed with it. An entry that
+   * matches the file under another path sees no owner.
    */
   ownerSeenBy(entry: string, path: string): string | undefined {
-    return (
-      this.ownerOf(path) ?? (this.#order.has(entry) ? undefined : this.#find(path, this.#formerByFolder))
-    );
+    const owner = this.ownerOf(path);
+    const own = this.#order.get(entry);
+    if (own === undefined) return owner ?? this.#find(path, this.#formerByFolder);
+    const isByAlias = owner === entry && this.#aliases.pathsLike(path).length > 1 && !this.#claims(own, path);
+    return isByAlias ? undefined : owner;
+  }
+
+  /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */
+  matchesLike(path: string): readonly string[] {
+    const alike = this.#aliases.pathsLike(path);
+    const first = this.#firstToClaim(alike, this.#byFolder);
+    return first === undefined ? [] : alike.filter((one) => this.#claims(first, one)).sort();
   }
 
   /** Whether an entry of this sink ships a file at `path`. */
@@ -195,19 +230,30 @@ export class PathOwners {
   }
 
   #find(path: string, byFolder: PatternIndex<Owner>): string | undefined {
-    let isExcluded = false;
-    const candidates = [...byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
-    for (const candidate of candidates) {
-      if (!matchesAny(candidate.globs, path)) continue;
-      isExcluded = true;
-      if (candidate.excluded?.has(path) === true || this.#selects(candidate, path) === false) continue;
-      if (candidate.isElsewhere) break;
-      return candidate.path;
-    }
-    if (!isExcluded) return undefined;
+    const own = this.#firstToClaim([path], byFolder);
+    const alike = own === undefined ? [] : this.#aliases.pathsLike(path);
+    const first = alike.length > 1 ? this.#firstToClaim(alike, byFolder) : own;
+    if (first?.isElsewhere === false) return first.path;
+    const isMatched = byFolder
+      .leadingTo(path)
+      .values()
+      .some(({ globs }) => matchesAny(globs, path));
+    if (!isMatched) return undefined;
     const isShipped = (log: string) => (this.#find(log, byFolder) ?? EXCLUDED) !== EXCLUDED;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
     return unambiguousActivePaths(path).some(isShipped) ? undefined : EXCLUDED;
+  }
+
+  #firstToClaim(paths: readonly string[], byFolder: PatternIndex<Owner>): Owner | undefined {
+    return paths
+      .flatMap((path) => [...byFolder.leadingTo(path)])
+      .sort((a, b) => a.place - b.place)
+      .find((owner) => paths.some((path) => this.#claims(owner, path)));
+  }
+
+  #claims(owner: Owner, path: string): boolean {
+    if (!matchesAny(owner.globs, path)) return false;
+    return owner.excluded?.has(path) !== true && this.#selects(owner, path) !== false;
   }
 
   #selects({ config }: Owner, path: string): boolean | undefined {
@@ -263,7 +309,7 @@ export class PatternIndex<Value> {
   }
 
   /** The values whose patterns may overlap with these patterns. */
-  besides(globs: readonly Glob[]): ReadonlySet<Value> {
+  besides(globs: readonly Pick<Glob, "literalPrefix">[]): ReadonlySet<Value> {
     const found = new Set<Value>();
     for (const { literalPrefix } of globs) {
       for (const value of this.leadingTo(literalPrefix)) found.add(value);

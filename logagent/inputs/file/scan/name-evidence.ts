@@ -235,7 +235,8 @@ export class NameEvidence {
     const isOfOtherSink = (entry: string) =>
       owners.known(entry) === undefined && matchesAny(owners.globsOf(entry), path);
     const other = owner === EXCLUDED ? owners.entries.find(isOfOtherSink) : owner;
-    return other !== undefined && !matchesAny(owners.globsOf(other), logPath);
+    if (other === undefined) return false;
+    return !owners.aliases.pathsLike(logPath).some((one) => matchesAny(owners.globsOf(other), one));
   }
 
   /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if no checkpoint could identify it. */
@@ -416,10 +417,11 @@ export function isOwedByEarlierEntry(
   const checkpoint = registry.checkpointsOf(stats).at(-1);
   if (checkpoint === undefined || checkpoint.entry === entry.path) return false;
   if (isDone(checkpoint) || checkpoint.presence !== "present") return false;
-  if (![dirname(checkpoint.path), checkpoint.folder].includes(dirname(path))) return false;
+  const logPaths = owners.aliases.pathsLike(checkpoint.path);
+  if (![...logPaths.map(dirname), checkpoint.folder].includes(dirname(path))) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
-    matchesAny(owners.globsOf(patterns.path), checkpoint.path)
+    logPaths.some((logPath) => matchesAny(owners.globsOf(patterns.path), logPath))
   );
 }
 

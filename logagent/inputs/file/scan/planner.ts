@@ -15,7 +15,6 @@ import type {
   PathFacts,
   SearchOptions,
 } from "../rotation/findings.ts";
-import { moveToMatchedPaths } from "../rotation/former-paths.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import {
@@ -32,6 +31,7 @@ import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
+import { followLinks, moveToMatchedPaths } from "./linked-paths.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
@@ -127,7 +127,7 @@ export class ScanPlanner {
       this.#sameNames.remember(stamp);
       return nothingNew;
     }
-    if (this.#isFirstSearch) await moveToMatchedPaths(present, streams, options);
+    await moveToMatchedPaths(streams, { ...options, isFirst: this.#isFirstSearch });
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
@@ -236,6 +236,7 @@ export class ScanPlanner {
     const found = await this.pattern.match({ ...options, ...this.#listeners });
     if (!this.#isSearchDue && (await this.#hasNewRotatedFiles(found))) this.#context.timing.nextSearchMs = 0;
     const { present, folders, hasNoLinks } = found;
+    if (this.#isSearchDue || this.#context.deps.owners.entryCount > 1) followLinks(this.#streams, folders);
     this.#folders = new PathSet(folders);
     this.#matchedPaths = new PathSet(pathsOf(present));
     this.trustsFolders =
