@@ -77,6 +77,17 @@ export function patternIn({ segments }: Glob, folder: string, { anyDepth = false
   return [folder, ...segments.slice(named).map(textOf)].join("/");
 }
 
+/** Whether the glob may match a file in this directory itself, and not only below it. */
+export function mayMatchIn(glob: Glob, folder: string): boolean {
+  const pattern = patternIn(glob, folder, { anyDepth: true });
+  return pattern !== undefined && isDirectlyIn(pattern, folder);
+}
+
+/** For a result of {@link patternIn}. */
+export function isDirectlyIn(pattern: string, folder: string): boolean {
+  return /^(?:\/\*\*)?\/[^/]+$/.test(pattern.slice(folder.length));
+}
+
 export class GlobError extends CodedError<"EGLOB"> {
   /** The reason without the pattern, for messages that already name it. */
   readonly why: string;

@@ -3,9 +3,7 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
-import { commit } from "./registry/commit.ts";
-import { LinkedPaths } from "./scan/linked-paths.ts";
-import type { StreamEvent } from "./stream/transitions.ts";
+import { LinkedPaths, reassign } from "./scan/linked-paths.ts";
 import type { TailDeps } from "./task/context.ts";
 
 /**
@@ -15,8 +13,9 @@ import type { TailDeps } from "./task/context.ts";
  */
 export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
-  { checkpoints, owners, clock, scans }: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans">,
+  deps: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans">,
 ): Promise<void> {
+  const { checkpoints, owners, clock, scans } = deps;
   const widened = entries.filter((entry) => owners.excludesLess(entry) && checkpoints.wasApplied(entry.path));
   owners.setOrder(entries);
   // Files that were rotated while excluded are not searched for, just like those rotated before the entry existed.
@@ -24,30 +23,21 @@ export async function followPaths(
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
     const slice = new TimeSlice(clock);
-    const linked = new LinkedPaths({ owners, clock, scans });
+    const linked = new LinkedPaths(deps);
     const { signal } = new AbortController();
     const hasNoEntry = ({ entry }: Checkpoint) => owners.known(entry) === undefined;
     const mayShareFiles = entries.length > 1 || Iterator.from(checkpoints.all()).some(hasNoEntry);
     for (const entry of mayShareFiles ? entries : []) {
-      // The tasks of this sink keep the links of their entries up to date.
-      const isResolved = owners.aliases.has(entry.path) && owners.known(entry.path) !== undefined;
-      if (!isResolved) await linked.walk(entry, { signal });
+      if (!owners.aliases.has(entry.path)) await linked.walk(entry, { signal });
       if (slice.isOver) await slice.yieldTurn();
     }
     for (const checkpoint of [...checkpoints.all()]) {
       const path = (hasNoEntry(checkpoint) ? linked.newPathOf(checkpoint) : undefined) ?? checkpoint.path;
       const entry = owners.newOwnerOf({ path, entry: checkpoint.entry });
-      const wasExcluded = checkpoint.entry === EXCLUDED;
       const newOwner = byPath.get(entry ?? "");
-      const dispatch = (event: StreamEvent) => commit(checkpoints, { checkpoint }, event);
-      if (entry === EXCLUDED) dispatch({ kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
-      else if (newOwner !== undefined) {
-        dispatch({
-          kind: "reassigned",
-          owner: { entry: newOwner.path, topic: topicOfFile(newOwner, path) },
-        });
-        if (wasExcluded) dispatch({ kind: "searched", isAtPath: true, atMs: clock.wallMs() });
-      }
+      if (entry === EXCLUDED) reassign(checkpoint, { entry, topic: checkpoint.topic }, deps);
+      else if (newOwner !== undefined)
+        reassign(checkpoint, { entry: newOwner.path, topic: topicOfFile(newOwner, path) }, deps);
       if (slice.isOver) await slice.yieldTurn();
     }
   });

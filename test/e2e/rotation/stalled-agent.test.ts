@@ -49,7 +49,10 @@ async function start(
     allow: compileAllowList([fixture.path(allow)]),
   };
   const config = () => entries.map((one) => fixture.entry({ ...one, path: fixture.path(one.path) }));
-  const startTasks = () => config().map((entry) => new TailTask(entry, deps, scheduler));
+  const startTasks = () =>
+    config()
+      .filter(({ sinks }) => sinks === undefined)
+      .map((entry) => new TailTask(entry, deps, scheduler));
   await followPaths(config(), deps);
   const tasks = startTasks();
   t.after(async () => {
@@ -78,6 +81,7 @@ async function start(
     exec,
     tasks,
     watcher,
+    owners: fixture.owners,
     /** Lets time pass in which the agent reads events, but is too busy to scan. */
     runWhileBusy(command: string, ms: number) {
       exec(command);
@@ -868,6 +872,43 @@ suite("of two entries that reach a log through different directory symlinks, the
       polls: 60,
     });
     assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+  });
+});
+
+suite("an earlier entry with a directory symlink", () => {
+  const before = "mkdir r0 r1; ln -s r0 current; echo 0 > r0/a.log";
+
+  test("leaves a log to the next entry once it excludes it", async (t) => {
+    const entries: NonNullable<Setup["entries"]>[number][] = [
+      { path: "current/*.log" },
+      { path: "r0/*.log" },
+    ];
+    const agent = await start(t, { entries, before });
+    entries[0] = { path: "current/*.log", excludePaths: ["/**/a.log"] };
+    await agent.runWhileStopped("echo 1 >> r0/a.log");
+    assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+  });
+
+  for (const [change, expected] of [
+    ["ln -sfn r1 current", ["0", "1", "2"]],
+    ["rm current", ["0", "1", "2", "3"]],
+  ] as const)
+    test(`for another sink has only the logs that it reaches after \`${change}\``, async (t) => {
+      const entries = [{ path: "current/*.log", sinks: ["other"] }, { path: "r[0-9]/*.log" }];
+      const agent = await start(t, { entries, before: "mkdir r0 r1; ln -s r0 current" });
+      await agent.runWhileStopped("echo 0 > r0/a.log");
+      assert.deepEqual(agent.lines(), []);
+      await agent.run(change, { polls: 30 });
+      await agent.run("echo 1 >> r0/a.log; echo 2 > r0/b.log; echo 3 > r1/a.log");
+      assert.deepEqual([agent.lines().toSorted(), agent.losses()], [expected, []]);
+    });
+
+  test("makes no other entry search for a new directory that only it matches", async (t) => {
+    const entries = [{ path: "current/*/*.log" }, { path: "current/*.log" }, { path: "r0/*.txt" }];
+    const agent = await start(t, { entries, before });
+    const { version } = agent.owners;
+    await agent.run("mkdir r0/job; echo 1 > r0/job/a.log", { polls: 30 });
+    assert.deepEqual([agent.lines(), agent.owners.version], [["0", "1"], version]);
   });
 });
 

@@ -7,69 +7,86 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 /** A deployment may remove a link and create it again. No other entry may take its logs in between. */
 const KEEP_MISSING_MS = 10_000;
 
+/** All known paths of one directory. */
+export type AliasGroup = readonly string[];
+
 interface Link {
   readonly real: string;
-  readonly seenAtMs: number;
+  /** The entries that reach a directory by this path. */
+  readonly entries: Set<string>;
 }
 
 /** The directories that entries reach through symlinks. It does no I/O. */
 export class FolderAliases {
-  /** By entry, then by the directory's path in that entry. */
-  readonly #ofEntry = new Map<string, ReadonlyMap<string, Link>>();
-  #index: Index | undefined;
+  /** By entry, then by linked path: when the entry last resolved it, on the monotonic clock. */
+  readonly #seenAtMs = new Map<string, Map<string, number>>();
+  /** By linked path. */
+  readonly #links = new Map<string, Link>();
+  /** By real path. */
+  readonly #linkedPaths = new Map<string, Set<string>>();
 
-  /** Sets the real path of each of an entry's directories. Returns all paths of those whose links have changed. */
-  set(entry: string, realPaths: ReadonlyMap<string, string>, monotonicMs: number): readonly string[] {
-    const before = this.#ofEntry.get(entry) ?? new Map<string, Link>();
-    const links = new Map(
-      before.entries().filter(([, { seenAtMs }]) => monotonicMs < seenAtMs + KEEP_MISSING_MS),
-    );
+  /** Sets the real path of each of an entry's directories. Returns each group that gains or loses a path, including that path. */
+  set(entry: string, realPaths: ReadonlyMap<string, string>, monotonicMs: number): readonly AliasGroup[] {
+    const seenAtMs = getOrCompute(this.#seenAtMs, entry, () => new Map<string, number>());
+    const changed: AliasGroup[] = [];
     for (const [folder, real] of realPaths) {
-      if (real === folder) links.delete(folder);
-      else links.set(folder, { real, seenAtMs: monotonicMs });
+      const before = this.#links.get(folder);
+      if (real !== (before?.real ?? folder)) {
+        if (before !== undefined) changed.push(this.#unlink(folder, before));
+        if (real !== folder)
+          changed.push(this.#link(folder, { real, entries: before?.entries ?? new Set() }));
+      }
+      if (real === folder) continue;
+      this.#links.get(folder)?.entries.add(entry);
+      seenAtMs.set(folder, monotonicMs);
     }
-    this.#ofEntry.set(entry, links);
-    const isChanged = ([folder]: readonly [string, Link]) =>
-      before.get(folder)?.real !== links.get(folder)?.real;
-    const changed = [...before, ...links].filter(isChanged);
-    if (changed.length > 0) this.#index = undefined;
-    return changed.flatMap(([folder, { real }]) => [folder, ...this.#foldersLike(real)]);
+    for (const [folder, atMs] of seenAtMs)
+      if (monotonicMs >= atMs + KEEP_MISSING_MS) changed.push(...this.#leave(entry, folder));
+    return changed;
   }
 
+  /** Whether `set` was called for the entry. */
   has(entry: string): boolean {
-    return this.#ofEntry.has(entry);
+    return this.#seenAtMs.has(entry);
   }
 
   retain(isKept: (entry: string) => boolean): void {
-    for (const entry of this.#ofEntry.keys()) if (!isKept(entry)) this.#ofEntry.delete(entry);
-    this.#index = undefined;
+    for (const [entry, folders] of this.#seenAtMs) {
+      if (isKept(entry)) continue;
+      for (const folder of folders.keys()) this.#leave(entry, folder);
+      this.#seenAtMs.delete(entry);
+    }
   }
 
-  /** The known paths of the same name in the same directory, including this one. */
-  pathsLike(path: string): readonly string[] {
-    const folders = this.#foldersLike(dirname(path));
-    return folders.length === 1 ? [path] : folders.map((folder) => join(folder, basename(path)));
+  /** The paths of a file in each known alias of its directory, including this path. */
+  of(path: string): readonly string[] {
+    const folders = this.#links.size === 0 ? [] : this.#groupOf(dirname(path));
+    return folders.length < 2 ? [path] : folders.map((folder) => join(folder, basename(path)));
   }
 
-  #foldersLike(folder: string): readonly string[] {
-    this.#index ??= indexOf(this.#ofEntry.values());
-    return this.#index.get(folder) ?? [folder];
+  #groupOf(folder: string): AliasGroup {
+    const real = this.#links.get(folder)?.real ?? folder;
+    return [real, ...(this.#linkedPaths.get(real) ?? [])];
   }
-}
 
-/** By each path of a linked directory: all its paths. */
-type Index = ReadonlyMap<string, readonly string[]>;
-
-function indexOf(entries: IteratorObject<ReadonlyMap<string, Link>>): Index {
-  // Two entries may have seen a link before and after its switch.
-  const oldestFirst = [...entries.flatMap((links) => links.entries())].sort(
-    ([, a], [, b]) => a.seenAtMs - b.seenAtMs,
-  );
-  const index = new Map<string, string[]>();
-  for (const [folder, { real }] of new Map(oldestFirst)) {
-    const all = getOrCompute(index, real, () => [real]);
-    all.push(folder);
-    index.set(folder, all);
+  #leave(entry: string, folder: string): readonly AliasGroup[] {
+    this.#seenAtMs.get(entry)?.delete(folder);
+    const link = this.#links.get(folder);
+    link?.entries.delete(entry);
+    return link?.entries.size === 0 ? [this.#unlink(folder, link)] : [];
   }
-  return index;
+
+  #link(folder: string, link: Link): AliasGroup {
+    this.#links.set(folder, link);
+    getOrCompute(this.#linkedPaths, link.real, () => new Set()).add(folder);
+    return this.#groupOf(folder);
+  }
+
+  #unlink(folder: string, { real }: Link): AliasGroup {
+    const group = this.#groupOf(folder);
+    this.#links.delete(folder);
+    const others = this.#linkedPaths.get(real);
+    if (others?.delete(folder) === true && others.size === 0) this.#linkedPaths.delete(real);
+    return group;
+  }
 }

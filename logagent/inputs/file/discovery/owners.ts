@@ -1,6 +1,6 @@
 import { dirname, resolve } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { compileGlob, type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
+import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
@@ -9,7 +9,7 @@ import { POD_VOLUMES_FOLDER, readsVolumes, withLinkedPaths } from "../../../../c
 import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { FolderAliases } from "./folder-aliases.ts";
+import { type AliasGroup, FolderAliases } from "./folder-aliases.ts";
 
 interface Owner {
   readonly path: string;
@@ -28,7 +28,7 @@ interface Owner {
 
 /** The fields that decide which files an entry owns. */
 export type OwnerConfig = Pick<FileEntry, "path"> &
-  Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks" | "kubernetes">>;
+  Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks" | "kubernetes" | "followSymlinks">>;
 
 /** Whether an entry selects the pod whose volume has this path. Undefined if the pod is unknown. */
 type SelectsPod = (entry: OwnerConfig, path: string) => boolean | undefined;
@@ -40,6 +40,8 @@ export const EXCLUDED = "left out";
 const PATTERNS_MAX = ENTRIES_MAX + APPLIED_ENTRIES_MAX;
 /** The size of the cache of owners by path. It is cleared when it is full or the order changes. */
 const OWNER_CACHE_MAX = 200_000;
+/** Each of thousands of tasks asks for the entries of other sinks at each of its searches. */
+const UNSCANNED_EVERY_MS = 5_000;
 
 /**
  * Decides which entry ships a path: the first one in the config that matches it and does not exclude it. An entry is
@@ -50,10 +52,11 @@ const OWNER_CACHE_MAX = 200_000;
 export class PathOwners {
   readonly links: string;
   /** Change them with `setRealPaths`. */
-  readonly aliases: Pick<FolderAliases, "has" | "pathsLike">;
+  readonly aliases: Pick<FolderAliases, "has" | "of">;
   readonly #aliases = new FolderAliases();
   readonly #sink: string;
   #version = 0;
+  #nextUnscannedMs = 0;
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Owner> = new Map();
   #byFolder = new PatternIndex<Owner>();
@@ -100,15 +103,29 @@ export class PathOwners {
     monotonicMs: number,
   ): readonly string[] {
     const changed = this.#order.has(entry) ? this.#aliases.set(entry, realPaths, monotonicMs) : [];
-    const isOfOtherEntry = (folder: string) =>
-      this.#byFolder
-        .besides([{ literalPrefix: folder }])
-        .values()
-        .some(({ path }) => path !== entry);
-    if (!changed.some(isOfOtherEntry)) return [];
-    this.#owners.clear();
-    this.#version += 1;
-    return changed;
+    const shared = changed.filter((group) => this.#isShared(group));
+    if (shared.length > 0) {
+      this.#owners.clear();
+      this.#version += 1;
+    }
+    return shared.flat();
+  }
+
+  /** Whether two entries may have logs in a directory under different paths. */
+  #isShared(group: AliasGroup): boolean {
+    const entriesIn = (folder: string) =>
+      [...this.#byFolder.besides([{ literalPrefix: folder }])].filter(({ globs }) =>
+        globs.some((glob) => mayMatchIn(glob, folder)),
+      );
+    const byPath = group.map(entriesIn).filter((entries) => entries.length > 0);
+    return byPath.length > 1 && new Set(byPath.flat()).size > 1;
+  }
+
+  /** The entries that ship only to other sinks, so that no task of this sink scans them. Empty if it has returned them a moment ago. */
+  takeUnscanned(monotonicMs: number): readonly OwnerConfig[] {
+    if (monotonicMs < this.#nextUnscannedMs) return [];
+    this.#nextUnscannedMs = monotonicMs + UNSCANNED_EVERY_MS;
+    return [...this.#order.values()].flatMap(({ config, isElsewhere }) => (isElsewhere ? config : []));
   }
 
   /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
@@ -174,20 +191,20 @@ export class PathOwners {
 
   /**
    * Like `ownerOf`, for an entry's task. For a removed entry, a path without an owner keeps the one from before the last
-   * removal. So its last search still finds its files, and takes none from an entry that was removed with it. An entry that
-   * matches the file under another path sees no owner.
+   * removal. So its last search still finds its files, and takes none from an entry that was removed with it. If the entry
+   * owns the file only under another path, this path has no owner.
    */
   ownerSeenBy(entry: string, path: string): string | undefined {
     const owner = this.ownerOf(path);
     const own = this.#order.get(entry);
     if (own === undefined) return owner ?? this.#find(path, this.#formerByFolder);
-    const isByAlias = owner === entry && this.#aliases.pathsLike(path).length > 1 && !this.#claims(own, path);
+    const isByAlias = owner === entry && this.#aliases.of(path).length > 1 && !this.#claims(own, path);
     return isByAlias ? undefined : owner;
   }
 
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */
-  matchesLike(path: string): readonly string[] {
-    const alike = this.#aliases.pathsLike(path);
+  claimedAliasesOf(path: string): readonly string[] {
+    const alike = this.#aliases.of(path);
     const first = this.#firstToClaim(alike, this.#byFolder);
     return first === undefined ? [] : alike.filter((one) => this.#claims(first, one)).sort();
   }
@@ -231,7 +248,7 @@ export class PathOwners {
 
   #find(path: string, byFolder: PatternIndex<Owner>): string | undefined {
     const own = this.#firstToClaim([path], byFolder);
-    const alike = own === undefined ? [] : this.#aliases.pathsLike(path);
+    const alike = own === undefined ? [] : this.#aliases.of(path);
     const first = alike.length > 1 ? this.#firstToClaim(alike, byFolder) : own;
     if (first?.isElsewhere === false) return first.path;
     const isMatched = byFolder

@@ -9,20 +9,18 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
-import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { readsVolumes } from "../../../../conf/collect/pod-volumes.ts";
 import { findFiles } from "../../../files/glob-walk.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { EXCLUDED } from "../discovery/owners.ts";
+import { EXCLUDED, type OwnerConfig } from "../discovery/owners.ts";
 import { commit } from "../registry/commit.ts";
-import type { TailDeps } from "../task/context.ts";
+import type { SourceContext, TailDeps } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 
 /** An entry with more directories is compared with others only by the text of its paths. */
 const FOLDERS_MAX = 256;
 
-type Entry = Pick<FileEntry, "path"> & Partial<FileEntry>;
 type Deps = Pick<TailDeps, "owners" | "clock" | "scans">;
 
 /** Resolves each directory once, so an instance serves one scan or one config change. */
@@ -37,27 +35,27 @@ export class LinkedPaths {
   }
 
   /** Tells the owners where the directories of an entry really are. Returns the directories whose files may now have other owners. */
-  resolve(entry: Entry, folders: readonly string[]): readonly string[] {
+  resolve(entry: OwnerConfig, folders: readonly string[]): readonly string[] {
     const { owners, clock } = this.#deps;
-    const isResolved = followsLinks(entry) && folders.length <= FOLDERS_MAX;
-    const realPaths = (isResolved ? folders : []).flatMap((folder) => {
+    const isCompared = mayHaveLinks(entry) && folders.length <= FOLDERS_MAX;
+    const realPaths = (isCompared ? folders : []).flatMap((folder) => {
       const real = this.#realFolderOf(folder);
       return real === undefined ? [] : [[folder, real] as const];
     });
     return owners.setRealPaths(entry.path, new Map(realPaths), clock.monotonicMs());
   }
 
-  /** Like `resolve`, for an entry that no task has scanned. Rejects with the signal's reason. */
-  async walk(entry: Entry, { signal }: Abortable): Promise<void> {
+  /** Like `resolve`, for an entry that no task scans. Rejects with the signal's reason. */
+  async walk(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
     const { owners, scans } = this.#deps;
-    const globs = followsLinks(entry) ? owners.globsOf(entry.path) : [];
+    const globs = mayHaveLinks(entry) ? owners.globsOf(entry.path) : [];
     const { flat = [], deep = [] } = Object.groupBy(globs, (glob) => (hasOneFolder(glob) ? "flat" : "deep"));
     const limits = { foldersMax: FOLDERS_MAX + 1, skips: () => true };
     const { folders } = await findFiles(deep, { signal, mounts: scans.mounts, ...limits });
     const ofFlat = flat.map(({ isLiteral, literalPrefix }) =>
       isLiteral ? dirname(literalPrefix) : literalPrefix,
     );
-    this.resolve(entry, [...ofFlat, ...folders]);
+    return this.resolve(entry, [...ofFlat, ...folders]);
   }
 
   /** The path under which the config matches a stream's log. Undefined if that is the stream's own path, or there is none. */
@@ -75,7 +73,7 @@ export class LinkedPaths {
     return isStillMatched || scans.mounts.linkTarget(path) !== undefined ? undefined : match;
   }
 
-  /** For a path whose directory is gone. Without a link, that directory was renamed, or the file was rotated out of it. */
+  /** For a path whose directory is gone. Only a match through a link counts, because a renamed directory's logs keep their paths. */
   #matchOfRemoved(checkpoint: Checkpoint): string | undefined {
     const { folder } = checkpoint;
     if (folder === undefined) return undefined;
@@ -85,42 +83,60 @@ export class LinkedPaths {
 
   #matchIn(real: string, checkpoint: Checkpoint): string | undefined {
     const match = this.#deps.owners
-      .matchesLike(join(real, basename(checkpoint.path)))
+      .claimedAliasesOf(join(real, basename(checkpoint.path)))
       .find((one) => this.#realFolderOf(dirname(one)) === real);
     return match !== undefined && isOfLogIn(real, checkpoint) ? match : undefined;
   }
 }
 
-/** Call this with the directories of a task's full scan. A link that has appeared may give another entry's logs to an earlier one. */
-export function followLinks(streams: Streams, folders: readonly string[]): void {
-  const { entry, deps } = streams.context;
-  const changed = new LinkedPaths(deps).resolve(entry, folders);
-  const paths = changed.flatMap((folder) =>
-    Array.from(deps.checkpoints.ofFolder(folder), ({ path }) => path),
-  );
-  for (const path of new Set(paths))
-    for (const checkpoint of [...deps.checkpoints.ofPath(path)]) {
-      const owner = deps.owners.newOwnerOf(checkpoint);
-      if (owner !== undefined && checkpoint.entry !== EXCLUDED)
-        commit(
-          deps.checkpoints,
-          { checkpoint },
-          { kind: "reassigned", owner: { entry: owner, topic: checkpoint.topic } },
-        );
-    }
+/** Call this with the directories of a task's full scan. A link that has changed may give logs to another entry. */
+export function updateOwnLinks({ entry, deps }: SourceContext, folders: readonly string[]): void {
+  reassignIn(new LinkedPaths(deps).resolve(entry, folders), deps);
+}
+
+/** Like `updateOwnLinks`, for the entries of other sinks. Call this at each search. Rejects with the signal's reason. */
+export async function updateOtherLinks({ deps }: SourceContext, options: Abortable): Promise<void> {
+  const linked = new LinkedPaths(deps);
+  const slice = new TimeSlice(deps.clock);
+  for (const entry of deps.owners.takeUnscanned(deps.clock.monotonicMs())) {
+    reassignIn(await linked.walk(entry, options), deps);
+    if (slice.isOver) await slice.yieldTurn(options);
+  }
+}
+
+/** Gives a stream to an entry, or to EXCLUDED. */
+export function reassign(
+  checkpoint: Checkpoint,
+  owner: Pick<Checkpoint, "entry" | "topic">,
+  { checkpoints, clock }: Pick<TailDeps, "checkpoints" | "clock">,
+): void {
+  const isSelectedAgain = checkpoint.entry === EXCLUDED && owner.entry !== EXCLUDED;
+  commit(checkpoints, { checkpoint }, { kind: "reassigned", owner });
+  if (isSelectedAgain)
+    commit(checkpoints, { checkpoint }, { kind: "searched", isAtPath: true, atMs: clock.wallMs() });
+}
+
+/** The new owner sets its topic when it opens the file. */
+function reassignIn(folders: readonly string[], deps: TailDeps): void {
+  const { checkpoints, owners } = deps;
+  const paths = folders.flatMap((folder) => Array.from(checkpoints.ofFolder(folder), ({ path }) => path));
+  for (const checkpoint of [...new Set(paths)].flatMap((path) => [...checkpoints.ofPath(path)])) {
+    const entry = owners.newOwnerOf(checkpoint);
+    if (entry !== undefined) reassign(checkpoint, { entry, topic: checkpoint.topic }, deps);
+  }
 }
 
 /**
  * Gives a task's checkpoints the paths that it matches. A log waits while one of its files is open or has lines in flight. Only
- * `isFirst` looks for removed directories. Rejects with the signal's reason.
+ * `isFirst` looks for removed directories. Returns whether a log waits. Rejects with the signal's reason.
  */
 export async function moveToMatchedPaths(
   streams: Streams,
   options: Abortable & { readonly isFirst: boolean },
-): Promise<void> {
+): Promise<boolean> {
   const { context } = streams;
   const { entry, deps } = context;
-  if (!followsLinks(entry)) return;
+  if (!mayHaveLinks(entry)) return false;
   const linked = new LinkedPaths(deps);
   const slice = new TimeSlice(deps.clock);
   const moves: (readonly [Checkpoint, string])[] = [];
@@ -132,11 +148,14 @@ export async function moveToMatchedPaths(
   }
   const isFree = ([checkpoint]: (typeof moves)[number]) =>
     context.owns(checkpoint) && !streams.isInFlight(checkpoint);
-  for (const ofLog of Map.groupBy(moves, ([, path]) => path).values())
-    if (ofLog.every(isFree)) for (const [checkpoint, path] of ofLog) move(checkpoint, path, streams);
+  const free = [...Map.groupBy(moves, ([, path]) => path).values()]
+    .filter((ofLog) => ofLog.every(isFree))
+    .flat();
+  for (const [checkpoint, path] of free) move(checkpoint, path, streams);
+  return free.length < moves.length;
 }
 
-function followsLinks(entry: Entry): boolean {
+function mayHaveLinks(entry: OwnerConfig): boolean {
   return entry.followSymlinks !== false && !readsVolumes(entry);
 }
 

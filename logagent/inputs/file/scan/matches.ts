@@ -2,7 +2,13 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { memoize } from "../../../../base/memoize.ts";
-import { compileGlob, type Glob, matchesAny, patternIn } from "../../../../base/patterns/glob.ts";
+import {
+  compileGlob,
+  type Glob,
+  isDirectlyIn,
+  matchesAny,
+  patternIn,
+} from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
@@ -83,8 +89,7 @@ export class GlobMatcher {
 
   /** Whether a log may be in this directory itself, and not only below it. */
   mayHaveLogsIn(folder: string): boolean {
-    const isDirect = (pattern: string) => /^(?:\/\*\*)?\/[^/]+$/.test(pattern.slice(folder.length));
-    return this.logsIn(folder, { anyDepth: true }).some(isDirect);
+    return this.logsIn(folder, { anyDepth: true }).some((pattern) => isDirectlyIn(pattern, folder));
   }
 
   matches(path: string): boolean {

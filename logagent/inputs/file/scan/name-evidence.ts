@@ -236,7 +236,7 @@ export class NameEvidence {
       owners.known(entry) === undefined && matchesAny(owners.globsOf(entry), path);
     const other = owner === EXCLUDED ? owners.entries.find(isOfOtherSink) : owner;
     if (other === undefined) return false;
-    return !owners.aliases.pathsLike(logPath).some((one) => matchesAny(owners.globsOf(other), one));
+    return !owners.aliases.of(logPath).some((one) => matchesAny(owners.globsOf(other), one));
   }
 
   /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if no checkpoint could identify it. */
@@ -415,9 +415,9 @@ export function isOwedByEarlierEntry(
 ): boolean {
   const { owners, registry } = deps;
   const checkpoint = registry.checkpointsOf(stats).at(-1);
-  if (checkpoint === undefined || checkpoint.entry === entry.path) return false;
+  if (checkpoint === undefined || [entry.path, EXCLUDED].includes(checkpoint.entry)) return false;
   if (isDone(checkpoint) || checkpoint.presence !== "present") return false;
-  const logPaths = owners.aliases.pathsLike(checkpoint.path);
+  const logPaths = owners.aliases.of(checkpoint.path);
   if (![...logPaths.map(dirname), checkpoint.folder].includes(dirname(path))) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&

@@ -31,7 +31,7 @@ import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
-import { followLinks, moveToMatchedPaths } from "./linked-paths.ts";
+import { moveToMatchedPaths, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
@@ -71,6 +71,8 @@ export class ScanPlanner {
   #ownersVersion = -1;
   #searchedAtMs: number | undefined;
   #isFirstSearch = true;
+  /** A log waits for another path. */
+  #hasWaitingMoves = false;
   /** Those of the last search. The scanner adds the paths that change while it opens their files. */
   #racedPaths: ReadonlySet<string> = new Set();
   #uncheckedPaths: ReadonlySet<string> = new Set();
@@ -117,6 +119,7 @@ export class ScanPlanner {
     const startedAtMs = clock.monotonicMs();
     const findings = noFindings();
     const nothingNew = { findings, steps: [], hasSearched: false, atMs };
+    if (this.#isSearchDue) await updateOtherLinks(this.#context, options);
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
@@ -127,7 +130,8 @@ export class ScanPlanner {
       this.#sameNames.remember(stamp);
       return nothingNew;
     }
-    await moveToMatchedPaths(streams, { ...options, isFirst: this.#isFirstSearch });
+    if (this.#isSearchDue || this.#hasWaitingMoves)
+      this.#hasWaitingMoves = await moveToMatchedPaths(streams, { ...options, isFirst: this.#isFirstSearch });
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
@@ -236,7 +240,7 @@ export class ScanPlanner {
     const found = await this.pattern.match({ ...options, ...this.#listeners });
     if (!this.#isSearchDue && (await this.#hasNewRotatedFiles(found))) this.#context.timing.nextSearchMs = 0;
     const { present, folders, hasNoLinks } = found;
-    if (this.#isSearchDue || this.#context.deps.owners.entryCount > 1) followLinks(this.#streams, folders);
+    if (this.#isSearchDue || this.#context.deps.owners.entryCount > 1) updateOwnLinks(this.#context, folders);
     this.#folders = new PathSet(folders);
     this.#matchedPaths = new PathSet(pathsOf(present));
     this.trustsFolders =
