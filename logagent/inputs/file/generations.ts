@@ -2,10 +2,14 @@
 // files. List them, open one, and frame its bytes as a task would.
 import { randomUUID } from "node:crypto";
 import { closeSync, statfsSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  unambiguousActiveNames,
+  unambiguousActivePaths,
+} from "../../../base/patterns/rotated-names.ts";
 import { decompress, eachChunk, isCompressed, whyUnreadable } from "../../files/decompress.ts";
 import { toListedFile } from "../../files/directory-cache.ts";
 import { FINGERPRINT_BYTES } from "../../files/hash.ts";
@@ -38,6 +42,8 @@ export interface Generation extends NamedFile {
 interface KnownFile {
   readonly path?: string | undefined;
   readonly ino?: bigint | undefined;
+  /** Its real directory, if that is not the directory of its path. */
+  readonly folder?: string | undefined;
 }
 
 /** The files of one entry. A file that could belong to several logs is listed once. */
@@ -96,6 +102,17 @@ export async function listGenerations(
       if (ino === undefined || found === undefined || context.isForeign(found.path)) continue;
       add(view.stat(toListedFile([ino, found])), originalOf(path) ?? path, "candidate");
     }
+
+  // A link such as `today` has pointed to other directories, where the log has its own name.
+  for (const [folder, inFolder] of Map.groupBy(saved, (one) => one.folder)) {
+    if (folder === undefined) continue;
+    const logByName = new Map(inFolder.map(({ path = "" }) => [basename(path), path]));
+    for (const listed of (await view.list(folder)).files.entries().map(toListedFile)) {
+      const names = [basename(listed.path), ...unambiguousActiveNames(basename(listed.path))];
+      const [path] = names.flatMap((name) => logByName.get(name) ?? []);
+      if (path !== undefined && !context.isForeign(listed.path)) add(view.stat(listed), path, "candidate");
+    }
+  }
   return [...files.values()];
 }
 

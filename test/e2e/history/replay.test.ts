@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { uniqueTopic } from "../../support/kafka/broker.ts";
@@ -112,6 +120,25 @@ test("chooses files without line times by their file times, and says what is gon
   assert.match(text, /chosen by file times.*app\.log\.2\n/);
   assert.match(text, /timed\.log: nothing before \S+T00:02:30Z is on disk/);
   assert.deepEqual((await everything(topic)).map(textOf).sort(), [lineAt(150), "until 200"]);
+});
+
+test("sends the earlier days that a symlink has pointed to, plain or compressed", async () => {
+  await using host = await fleet.host();
+  const [topic, again, today] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "today")];
+  const logOf = (day: number) => path.join(host.logs, `2027/01/0${day}/app.log`);
+  for (const day of [1, 2, 3]) {
+    mkdirSync(path.dirname(logOf(day)), { recursive: true });
+    writeLines(logOf(day), [lineAt(day)]);
+    symlinkSync(path.dirname(logOf(day)), `${today}.new`);
+    renameSync(`${today}.new`, today);
+    if (day === 1) await host.collect({ path: `${today}/app.log`, topic });
+    await fleet.records(topic, day);
+  }
+  rotate(logOf(1), `${logOf(1)}.gz`);
+  writeLines(`${logOf(2)}.private`, [lineAt(4)]);
+  const status = await fleet.json("replay", "--host", host.ip, ...between(0, 10), "--topic", again, "--wait");
+  assert.partialDeepStrictEqual(status, { code: 0, state: "done" });
+  assert.deepEqual((await everything(again)).map(textOf), numbered(1, 4, lineAt));
 });
 
 test("an offline host joins before the deadline, and not after it or after a cancel", async () => {
