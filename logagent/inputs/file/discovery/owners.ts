@@ -51,8 +51,6 @@ const UNSCANNED_EVERY_MS = 5_000;
  */
 export class PathOwners {
   readonly links: string;
-  /** Change them with `setRealPaths`. */
-  readonly aliases: Pick<FolderAliases, "has" | "of">;
   readonly #aliases = new FolderAliases();
   readonly #sink: string;
   #version = 0;
@@ -72,7 +70,11 @@ export class PathOwners {
   constructor(sink: string = DEFAULT_SINK, links = `/${POD_VOLUMES_FOLDER}`) {
     this.#sink = sink;
     this.links = links;
-    this.aliases = this.#aliases;
+  }
+
+  /** Change them with `setRealPaths`. */
+  get aliases(): Pick<FolderAliases, "has" | "of"> {
+    return this.#aliases;
   }
 
   /** Call this again whenever the results may have changed. */
@@ -178,6 +180,11 @@ export class PathOwners {
   globsOf(path: string): readonly Glob[] {
     if (this.#patterns.size >= PATTERNS_MAX && !this.#patterns.has(path)) this.#patterns.clear();
     return getOrCompute(this.#patterns, path, compileGlob);
+  }
+
+  /** Whether an entry's patterns match any known path of a file, even if the entry does not own it. */
+  matchesAnyAlias(entry: string, path: string): boolean {
+    return this.#aliases.of(path).some((alias) => matchesAny(this.globsOf(entry), alias));
   }
 
   /** The `path` of the entry that owns a file at `path`, or EXCLUDED. */

@@ -235,8 +235,7 @@ export class NameEvidence {
     const isOfOtherSink = (entry: string) =>
       owners.known(entry) === undefined && matchesAny(owners.globsOf(entry), path);
     const other = owner === EXCLUDED ? owners.entries.find(isOfOtherSink) : owner;
-    if (other === undefined) return false;
-    return !owners.aliases.of(logPath).some((one) => matchesAny(owners.globsOf(other), one));
+    return other !== undefined && !owners.matchesAnyAlias(other, logPath);
   }
 
   /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if no checkpoint could identify it. */
@@ -417,11 +416,11 @@ export function isOwedByEarlierEntry(
   const checkpoint = registry.checkpointsOf(stats).at(-1);
   if (checkpoint === undefined || [entry.path, EXCLUDED].includes(checkpoint.entry)) return false;
   if (isDone(checkpoint) || checkpoint.presence !== "present") return false;
-  const logPaths = owners.aliases.of(checkpoint.path);
-  if (![...logPaths.map(dirname), checkpoint.folder].includes(dirname(path))) return false;
+  const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
+  if (!folders.includes(dirname(path))) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
-    logPaths.some((logPath) => matchesAny(owners.globsOf(patterns.path), logPath))
+    owners.matchesAnyAlias(patterns.path, checkpoint.path)
   );
 }
 
