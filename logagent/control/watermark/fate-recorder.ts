@@ -14,7 +14,7 @@ import { wasAtPath } from "../../inputs/file/public.ts";
 import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
-import { type Checkpoint, isDone, type StreamId } from "../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, type StreamId, stableKeyOf } from "../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../state/checkpoints/stream-ids.ts";
 import type { UnsentSkips } from "../../state/checkpoints/unsent-skips.ts";
 import type { Ledger } from "../../state/losses/ledger.ts";
@@ -202,7 +202,10 @@ export class FateRecorder {
       const knownSize = Math.max(statSize ?? offset, seen);
       if (stats === undefined || Number(stats.size) === knownSize) continue;
       const cause = "possible loss (it changed unread, and no entry selects it any more)";
-      this.record({ ...linesOf(checkpoint), entry, fate: "possibly-lost", closesBy: "return", cause });
+      // The gap about a successor must not depend on the return of this file, which may be deleted.
+      const isOwnFile = stableKeyOf(stats) === stableKeyOf(checkpoint);
+      const lines = isOwnFile ? linesOf(checkpoint) : { path, topic: checkpoint.topic };
+      this.record({ ...lines, entry, fate: "possibly-lost", closesBy: "return", cause });
     }
     this.#entriesAtStart.clear();
   }

@@ -110,6 +110,20 @@ test("a full data disk and a crash don't pass for a replaced data directory", ()
     ops: [...shipped, poll, { op: "stop" }, { op: "fill data disk" }, { op: "start" }, poll, { op: "crash" }],
   }));
 
+test("the gap about the successor of a buffered log closes when its entry returns", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "**/*.log",
+    format: "json",
+    barriers: "urgent",
+    ops: [
+      ...[append, { ...append, log: "sub/c.log" }, poll, { op: "delete", log: "sub/c.log" } as const],
+      { ...append, log: "sub/c.log", width: 0.03 },
+      { op: "poll", during: [{ op: "rename", to: "moved-60x" }] },
+      ...([{ op: "brokers down" }, stop, { op: "start" }, append, { op: "change rules" }] as const),
+    ],
+  }));
+
 test("a gap of an entry without a watermark begins when its file was created", async ({ mock }) => {
   const add = mock.method(Ledger.prototype, "add");
   await assertHolds({ isWide: true, ops: [append, { op: "poll", ms: 1 }, { op: "reject" }] });
