@@ -463,7 +463,7 @@ test("an isolated new, deleted or missed log causes no full scan", async (t) => 
 });
 
 test("the log of names is bounded", () => {
-  const log = new NameLog(() => true);
+  const log = new NameLog(() => true, 0);
   for (let file = 0; file <= TRACKED_FILES_MAX; file += 1)
     log.add({ kind: "name", change: "created", path: `/${file}` });
   assert.equal(log.files.size, TRACKED_FILES_MAX);

@@ -463,3 +463,18 @@ test("an earlier copy of a log does not stand for the log when that leaves the w
     inotify: { wakes: "after the poll" },
     ops: [poll, append, copytruncate, append, { op: "rename", to: "old/moved-90x" }],
   }));
+
+test("a file from before the first scan does not stand for one that was rotated and deleted during it", async () => {
+  const during = [rotate, append, rotate, append, rotate, append];
+  for (const afterCalls of [15, 25])
+    await assertHolds({
+      naming: "subfolder",
+      barriers: "periodic",
+      pauseMs: 25,
+      inotify: { wakes: "after the poll" },
+      ops: [
+        ...[poll, stop, append, { op: "start" } as const, { op: "poll", afterCalls, during } as const],
+        ...[copytruncate, { op: "delete rotated", file: 2 } as const],
+      ],
+    });
+});

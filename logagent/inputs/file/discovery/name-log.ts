@@ -61,6 +61,8 @@ export class NameLog {
   events = 0;
   /** The next task of the entry replaces it. */
   isLog: (path: string) => boolean;
+  /** No event is older. In milliseconds since the Unix epoch. */
+  readonly startedAtMs: number;
   readonly #files = new Set<TrackedFile>();
   readonly #byPath = new Map<string, TrackedFile>();
   /** The files that have an archive, by its path without the extension. */
@@ -75,8 +77,9 @@ export class NameLog {
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
   #completeSinceMs = new Map<string, number>();
 
-  constructor(isLog: (path: string) => boolean) {
+  constructor(isLog: (path: string) => boolean, nowMs: number) {
     this.isLog = isLog;
+    this.startedAtMs = nowMs;
   }
 
   /** Oldest first. */

@@ -35,6 +35,7 @@ import { EXCLUDED } from "../discovery/owners.ts";
 import type { Doubt } from "../reader/search-coverage.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
 import { byAge } from "../stream/age.ts";
+import { isCreatedSince } from "../stream/blind-window.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
@@ -308,6 +309,9 @@ export class NameEvidence {
   }
 
   #mayBe(found: FoundFile, file: TrackedFile): boolean {
+    // The first search also finds files from before the events.
+    const nowMs = this.#context.deps.clock.wallMs();
+    if (file.arrival === "created" && !isCreatedSince(found, this.#log.startedAtMs, nowMs)) return false;
     if (file.state !== "moved") return file.state === "unsure" || isArchive(found);
     if (this.#log.hasLeft(file, dirname(found.path))) return false;
     // A plain file that was created after the active file is a copy of it, and so was never at the log's path.

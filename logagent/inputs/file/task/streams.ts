@@ -61,7 +61,8 @@ export class Streams {
     this.archives = new HeldArchives(context);
     this.watches = watches;
     const isLog = (path: string) => isLogPath(path, context);
-    this.names = Object.assign(watches?.inherited?.names ?? new NameLog(isLog), { isLog });
+    this.names = watches?.inherited?.names ?? new NameLog(isLog, context.deps.clock.wallMs());
+    this.names.isLog = isLog;
     this.watched = new WatchList(context, watches);
     this.quiet = new QuietFiles(deps.clock, this.watched, context.pacing.everyMs);
     this.#ackOptions = {
