@@ -54,8 +54,6 @@ export async function dryRunDeps(
 export interface AgentOnDisk extends AsyncDisposable {
   /** The entries of the last good config that ship to the chosen sink. */
   readonly entries: readonly Entry[];
-  /** The entries of all sinks. */
-  readonly allEntries: readonly Entry[];
   /** Which list each entry comes from, and which entries are off. */
   readonly merged: MergedList;
   readonly variables: Variables;
@@ -89,7 +87,6 @@ export async function readAgent(
   await followPaths(entries.filter(isFileEntry), deps);
   return {
     entries: entries.filter((entry) => shipsTo(entry, sinkName)),
-    allEntries: entries,
     merged,
     variables: variablesOf(config, ip),
     deps: { ...deps, own: WrittenFiles.open(config, { isAgent: false }) },

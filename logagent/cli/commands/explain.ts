@@ -4,7 +4,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
 import { isStandalone } from "../../../conf/agent/config.ts";
-import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { containerPathOf, readsHostFiles, readsVolumes } from "../../../conf/collect/pod-volumes.ts";
 import { sinksOfEntry } from "../../../conf/collect/sink-names.ts";
@@ -13,7 +13,7 @@ import { foldersOf } from "../../files/directory-cache.ts";
 import { statOf } from "../../files/stat.ts";
 import { pathLines, rowsOf } from "../../inputs/file/commands/explain-text.ts";
 import { inspect } from "../../inputs/file/commands/inspect.ts";
-import { EXCLUDED, howToShip, PathOwners } from "../../inputs/file/public.ts";
+import { EXCLUDED, howToShip } from "../../inputs/file/public.ts";
 import type { TailDeps } from "../../inputs/task.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
 import { loadConfig, sinkOption, withConfig } from "./config-option.ts";
@@ -73,7 +73,7 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
     blocks.push(
       whyOff(path, agent) ??
         whyInVolumes(path, agent) ??
-        whyElsewhere(path, agent) ??
+        whyElsewhere(path, agent.deps) ??
         whyUnmatched(path, agent.deps),
     );
   return blocks;
@@ -107,11 +107,9 @@ function whyInVolumes(path: string, { entries }: AgentOnDisk): string | undefine
 }
 
 /** If the path's entry ships only to other sinks, says which. */
-function whyElsewhere(path: string, { entries, allEntries }: AgentOnDisk): string | undefined {
-  const owners = new PathOwners();
-  owners.setOrder(allEntries.filter(isFileEntry).map(({ sinks: _, ...entry }) => entry));
-  const entry = allEntries.find((one) => one.path === owners.ownerOf(path));
-  if (entry === undefined || entries.includes(entry)) return undefined;
+function whyElsewhere(path: string, { owners }: TailDeps): string | undefined {
+  const entry = owners.ownerInAnySink(path);
+  if (entry === undefined || owners.known(entry.path) !== undefined) return undefined;
   const sinks = sinksOfEntry(entry);
   return `${path} matches entry ${entry.path}, which ships to ${sinks.join(", ")}. Run this again with --sink ${sinks[0]}.`;
 }

@@ -1,4 +1,5 @@
 /** A collect config that is validated and matched against the disk as a real one is, but has no tasks. */
+import type { Abortable } from "../../../base/async/abort.ts";
 import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
@@ -19,6 +20,7 @@ import { MountTable } from "../../files/mounts.ts";
 import { compileAllowList, type OwnFiles } from "../../files/open.ts";
 import { contextWithoutTask } from "../../inputs/file/commands/context-without-task.ts";
 import {
+  LinkedPaths,
   PathOwners,
   type ReadyFileSettings,
   ScanQueue,
@@ -75,6 +77,15 @@ export class DraftConfig implements AsyncDisposable {
     this.#owners.setOrder([...this.#entries.values()].map(({ entry }) => ({ ...entry, sinks: undefined })));
     this.#scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
     this.#deps = deps;
+  }
+
+  /** Call this first, so that a log that two entries reach through symlinks counts once. Rejects with the signal's reason. */
+  async resolveLinks(options: Abortable): Promise<void> {
+    const linked = new LinkedPaths({ owners: this.#owners, scans: this.#scans, clock: this.#deps.clock });
+    await linked.walk(
+      Array.from(this.#entries.values(), ({ entry }) => entry),
+      options,
+    );
   }
 
   entryWrittenAs(path: string): DraftEntry | undefined {

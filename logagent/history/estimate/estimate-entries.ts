@@ -80,6 +80,7 @@ export async function estimateEntries(
   await using before = new DraftConfig(draft.before, deps);
   await pause();
   await using after = new DraftConfig(draft.after, deps);
+  for (const config of [before, after]) await config.resolveLinks(deps);
   const paths = draft.paths.slice(0, ESTIMATED_ENTRIES_MAX);
   const sampleBytes = Math.min(SAMPLE_BYTES.perEntry, SAMPLE_BYTES.perHost / paths.length);
   const decompression = { leftBytes: DECOMPRESSED_BYTES_MAX };

@@ -27,10 +27,8 @@ export async function followPaths(
     const { signal } = new AbortController();
     const hasNoEntry = ({ entry }: Checkpoint) => owners.known(entry) === undefined;
     const mayShareFiles = entries.length > 1 || Iterator.from(checkpoints.all()).some(hasNoEntry);
-    for (const entry of mayShareFiles ? entries : []) {
-      if (!owners.aliases.has(entry.path)) await linked.walk(entry, { signal });
-      if (slice.isOver) await slice.yieldTurn();
-    }
+    const unresolved = entries.filter(({ path }) => !owners.aliases.has(path));
+    if (mayShareFiles) await linked.walk(unresolved, { signal });
     for (const checkpoint of [...checkpoints.all()]) {
       const path = (hasNoEntry(checkpoint) ? linked.newPathOf(checkpoint) : undefined) ?? checkpoint.path;
       const entry = owners.newOwnerOf({ path, entry: checkpoint.entry });

@@ -20,6 +20,7 @@ export { FileRegistry } from "./registry/registry.ts";
 export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";
 export { abandonHeldFiles } from "./scan/hand-over.ts";
 export { holdFiles } from "./scan/hold.ts";
+export { LinkedPaths } from "./scan/linked-paths.ts";
 export { Scheduler, type TaskScheduler } from "./scheduler.ts";
 export { AckTracker } from "./stream/acks.ts";
 export { byAge } from "./stream/age.ts";

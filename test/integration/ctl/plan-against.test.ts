@@ -324,3 +324,16 @@ async function ask(user: string, id: string, query: string): Promise<unknown> {
   await ok(user, `del ${key}`);
   return response;
 }
+
+test("a log that an earlier entry reaches through a directory symlink counts only for that entry", async () => {
+  writeLog("deploy/shared/pay.log", plain);
+  writeLog("deploy/shared/web.log", plain);
+  symlinkSync("shared", `${logs}/deploy/current`);
+  const pay = { path: `${logs}/deploy/current/pay.log`, topic: "pay" };
+  const entries = await estimate([pay], [pay, { path: `${logs}/deploy/shared/*.log`, topic: "rest" }]);
+  assert.deepEqual(
+    entries.flatMap(({ after }) => after?.topics.map(({ topic }) => topic) ?? []),
+    ["rest"],
+  );
+  assertNear(bytesOf(entries[0]?.after, "rest"), 100 * HOUR);
+});

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, renameSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  symlinkSync,
+  unlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { zstdCompressSync } from "node:zlib";
@@ -130,6 +139,28 @@ suite("logagent explain and audit", () => {
     await fixture.stop(running);
     await fixture.checkpoints.close();
     assert.match((await run("explain", log)).stdout, /missing +6 of 16/);
+  });
+
+  test("name the other sink's entry that reaches a log through a directory symlink", async () => {
+    await using fixture = await openCase();
+    const { folder } = fixture;
+    writeFileSync(fixture.path("pay.log"), "secret\n");
+    symlinkSync(fixture.path("."), join(folder, "current"));
+    const config = join(folder, "agent.yaml");
+    const sinks = { sink: { type: "stdout" }, sinks: { vault: { brokers: ["127.0.0.1:1"] } } };
+    writeFileSync(
+      config,
+      JSON.stringify({ ip: "web1", ...sinks, dataDir: join(folder, "data"), allow: ["/**"] }),
+    );
+    const entries = [
+      { path: join(folder, "current/pay.log"), topic: "pay", sinks: ["vault"] },
+      { path: fixture.path("*.log"), topic: "rest" },
+    ];
+    mkdirSync(join(folder, "data"));
+    const lastGood = lastGoodFile(nodeDisk, join(folder, "data/last-good.json"));
+    await lastGood.write({ key: "k", revision: 1, value: JSON.stringify(entries) });
+    const { stdout } = await runBin("logagent", ["explain", fixture.path("pay.log"), "--config", config]);
+    assert.match(stdout, /matches entry \S+current\/pay.log, which ships to vault/);
   });
 
   test("list all logs of an entry for its pattern", async () => {

@@ -209,6 +209,11 @@ export class PathOwners {
     return isByAlias ? undefined : owner;
   }
 
+  /** Like `ownerOf`, but among the entries of all sinks. */
+  ownerInAnySink(path: string): OwnerConfig | undefined {
+    return this.#claimant(path, this.#byFolder)?.config;
+  }
+
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */
   claimedAliasesOf(path: string): readonly string[] {
     const alike = this.#aliases.of(path);
@@ -254,9 +259,7 @@ export class PathOwners {
   }
 
   #find(path: string, byFolder: PatternIndex<Owner>): string | undefined {
-    const own = this.#firstToClaim([path], byFolder);
-    const alike = own === undefined ? [] : this.#aliases.of(path);
-    const first = alike.length > 1 ? this.#firstToClaim(alike, byFolder) : own;
+    const first = this.#claimant(path, byFolder);
     if (first?.isElsewhere === false) return first.path;
     const isMatched = byFolder
       .leadingTo(path)
@@ -266,6 +269,12 @@ export class PathOwners {
     const isShipped = (log: string) => (this.#find(log, byFolder) ?? EXCLUDED) !== EXCLUDED;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
     return unambiguousActivePaths(path).some(isShipped) ? undefined : EXCLUDED;
+  }
+
+  #claimant(path: string, byFolder: PatternIndex<Owner>): Owner | undefined {
+    const own = this.#firstToClaim([path], byFolder);
+    const alike = own === undefined ? [] : this.#aliases.of(path);
+    return alike.length > 1 ? this.#firstToClaim(alike, byFolder) : own;
   }
 
   #firstToClaim(paths: readonly string[], byFolder: PatternIndex<Owner>): Owner | undefined {

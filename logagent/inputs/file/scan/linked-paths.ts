@@ -45,8 +45,20 @@ export class LinkedPaths {
     return owners.setRealPaths(entry.path, new Map(realPaths), clock.monotonicMs());
   }
 
-  /** Like `resolve`, for an entry that no task scans. Rejects with the signal's reason. */
-  async walk(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
+  /** Calls `resolve` for entries that no task scans, and passes each result to `onResolved`. Rejects with the signal's reason. */
+  async walk(
+    entries: readonly OwnerConfig[],
+    options: Abortable & { readonly onResolved?: (folders: readonly string[]) => void },
+  ): Promise<void> {
+    const slice = new TimeSlice(this.#deps.clock);
+    for (const entry of entries) {
+      const changed = this.resolve(entry, await this.#foldersOf(entry, options));
+      options.onResolved?.(changed);
+      if (slice.isOver) await slice.yieldTurn(options);
+    }
+  }
+
+  async #foldersOf(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
     const { owners, scans } = this.#deps;
     const globs = mayHaveLinks(entry) ? owners.globsOf(entry.path) : [];
     const { flat = [], deep = [] } = Object.groupBy(globs, (glob) => (hasOneFolder(glob) ? "flat" : "deep"));
@@ -55,7 +67,7 @@ export class LinkedPaths {
     const ofFlat = flat.map(({ isLiteral, literalPrefix }) =>
       isLiteral ? dirname(literalPrefix) : literalPrefix,
     );
-    return this.resolve(entry, [...ofFlat, ...folders]);
+    return [...ofFlat, ...folders];
   }
 
   /** The path under which the config matches a stream's log. Undefined if that is the stream's own path, or there is none. */
@@ -95,13 +107,9 @@ export function updateOwnLinks({ entry, deps }: SourceContext, folders: readonly
 }
 
 /** Like `updateOwnLinks`, for the entries of other sinks. Call this at each search. Rejects with the signal's reason. */
-export async function updateOtherLinks({ deps }: SourceContext, options: Abortable): Promise<void> {
-  const linked = new LinkedPaths(deps);
-  const slice = new TimeSlice(deps.clock);
-  for (const entry of deps.owners.takeUnscanned(deps.clock.monotonicMs())) {
-    reassignIn(await linked.walk(entry, options), deps);
-    if (slice.isOver) await slice.yieldTurn(options);
-  }
+export async function updateOtherLinks({ deps }: SourceContext, { signal }: Abortable): Promise<void> {
+  const entries = deps.owners.takeUnscanned(deps.clock.monotonicMs());
+  await new LinkedPaths(deps).walk(entries, { signal, onResolved: (folders) => reassignIn(folders, deps) });
 }
 
 /** Gives a stream to an entry, or to EXCLUDED. */
