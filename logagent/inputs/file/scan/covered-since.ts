@@ -1,6 +1,7 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
-import { type PathOwners, PatternIndex } from "../discovery/owners.ts";
+import type { PathOwners } from "../discovery/owners.ts";
+import { PatternIndex } from "../discovery/pattern-index.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
 import type { SourceContext } from "../task/context.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { compileGlob, matchesAny } from "../../../../../base/patterns/glob.ts";
-import { PatternIndex } from "../../../../../logagent/inputs/file/discovery/owners.ts";
+import { PatternIndex } from "../../../../../logagent/inputs/file/discovery/pattern-index.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const PATTERNS = [
