@@ -146,6 +146,13 @@ export function formerPaths(path: string): readonly string[] {
   return [uncompressedPath(path), ...unambiguousActivePaths(path)].filter((log) => log !== path);
 }
 
+/** Like {@link formerPaths}, but also `app.log` for `app-2.log`. */
+export function possibleFormerPaths(path: string): readonly string[] {
+  const folder = path.slice(0, path.lastIndexOf("/") + 1);
+  const originals = [...parseRotatedName(path), ...parseUnsuffixedName(path)].map(({ original }) => original);
+  return [...new Set(originals)].map((name) => folder + name);
+}
+
 /** The lookup keys for the rotated files of the log at `path`. A key matches a name's `original` or `wildcard`. */
 export function keysOfLog(path: string): readonly string[] {
   const name = nameOf(path);

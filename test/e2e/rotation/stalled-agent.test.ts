@@ -82,6 +82,7 @@ async function start(
     tasks,
     watcher,
     owners: fixture.owners,
+    clock: fixture.clock,
     /** Lets time pass in which the agent reads events, but is too busy to scan. */
     runWhileBusy(command: string, ms: number) {
       exec(command);
@@ -909,6 +910,95 @@ suite("an earlier entry with a directory symlink", () => {
     const { version } = agent.owners;
     await agent.run("mkdir r0/job; echo 1 > r0/job/a.log", { polls: 30 });
     assert.deepEqual([agent.lines(), agent.owners.version], [["0", "1"], version]);
+  });
+});
+
+suite("a catch-all entry", () => {
+  const redact = [{ pattern: "password=", replacement: "" }];
+  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const write = (line: number | string, log = "log/pay.log") =>
+    `sleep 0.03; echo password=${line} >> ${log}; sleep 0.03`;
+  const entries = [{ path: "log/pay.log", redact }, { path: "log/*" }];
+
+  for (const options of [
+    "copytruncate",
+    "copytruncate compress",
+    "create compress",
+    "create compress delaycompress",
+  ])
+    for (const first of ["the log's entry", "the catch-all"])
+      test(`repeats no line of an earlier entry's log with ${options}, if ${first} polls first`, async (t) => {
+        const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' ${options} '}' > config`;
+        const agent = await start(t, { entries, before: `mkdir log; ${config}; ${write(0)}` });
+        if (first === "the catch-all") agent.tasks.reverse();
+        // The catch-all takes over a rotated file when it has lingered.
+        await agent.run(`${write(1)}; ${logrotate}; ${write(2)}`, { polls: 80 });
+        await agent.run(`${write(3)}; ${logrotate}; ${write(4)}`);
+        await agent.runWhileStopped(":");
+        await agent.runWhileStopped(`${write(5)}; ${logrotate}; ${write(6)}`);
+        assert.deepEqual([agent.lines().toSorted(), agent.losses()], [[..."0123456"], []]);
+      });
+
+  for (const name of ["pay.log.1", "pay.1.log", "pay-20270101.log"])
+    for (const sinks of [undefined, ["other"]])
+      test(`ships an old ${name} with the redaction of its log, which goes to ${sinks ?? "this"} sink`, async (t) => {
+        const agent = await start(t, {
+          entries: [{ path: "log/pay.log", redact, ...(sinks && { sinks }) }, { path: "log/*" }],
+          before: `mkdir log; ${write("old", `log/${name}`)}; ${write("web", "log/web.log")}; : > log/pay.log`,
+        });
+        await agent.run(":");
+        assert.deepEqual(agent.lines().toSorted(), ["old", "password=web"]);
+      });
+
+  test("applies the redaction of an entry whose rotated glob matches the file", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "log/pay.log", rotated: "saved-*", redact }, { path: "log/*" }],
+      before: `mkdir log; ${write("old", "log/saved-a")}`,
+    });
+    assert.deepEqual(agent.lines(), ["old"]);
+  });
+
+  test("ships a log that only starts like another entry's, and holds the watermark until then", async (t) => {
+    const agent = await start(t, { entries, before: "mkdir log; echo header > log/pay.log" });
+    agent.tasks.reverse();
+    await agent.run("printf 'header\\nown\\n' > log/pay-2.log");
+    assert.deepEqual((await agent.watermark()).behind, [["pay-2.log", undefined]]);
+    t.mock.method(agent.clock, "wallMs", () => Date.now() + 61_000);
+    await agent.run(":");
+    assert.deepEqual([agent.lines(), agent.losses()], [["header", "header", "own"], []]);
+  });
+
+  suite("for all releases applies the redaction of the current one", () => {
+    const entries = [{ path: "current/log/pay.log", redact }, { path: "releases/*/log/*.log" }];
+    const release = (name: string) => `mkdir -p releases/${name}/log`;
+    const deploy = (name: string) => `ln -s releases/${name} next; mv -T next current`;
+    const before = `${release("r1")}; ${deploy("r1")}; ${write(0, "current/log/pay.log")}`;
+
+    for (const first of ["the log's entry", "the catch-all"])
+      test(`before and right after a switch, if ${first} polls first`, async (t) => {
+        const agent = await start(t, { entries, before });
+        if (first === "the catch-all") agent.tasks.reverse();
+        await agent.run(`${release("r2")}; ${write(1, "releases/r2/log/pay.log")}`);
+        await agent.run(`${deploy("r2")}; ${write(2, "current/log/pay.log")}; ${release("r3")}`);
+        await agent.run(`${deploy("r3")}; ${write(3, "current/log/pay.log")}`);
+        await agent.run(write(4, "releases/r1/log/pay.log"), { polls: 80 });
+        assert.deepEqual([agent.lines().toSorted(), agent.losses()], [[..."01234"], []]);
+      });
+
+    test("after a rotation and a deployment without an agent", async (t) => {
+      const agent = await start(t, { entries, before });
+      const rotate = `mv current/log/pay.log current/log/pay.log.1; ${write(1, "current/log/pay.log")}`;
+      await agent.runWhileStopped(`${rotate}; ${release("r2")}; ${deploy("r2")}`);
+      assert.deepEqual(agent.lines(), ["0", "1"]);
+    });
+
+    test("but not to another file, or to another program's directory", async (t) => {
+      const agent = await start(t, { entries, before });
+      await agent.run(
+        `${release("shop")}; ${write(1, "releases/shop/log/pay.log")}; ${write(2, "current/log/web.log")}`,
+      );
+      assert.deepEqual(agent.lines().toSorted(), ["0", "password=1", "password=2"]);
+    });
   });
 });
 

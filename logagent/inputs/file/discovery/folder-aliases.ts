@@ -3,6 +3,8 @@
 
 import { basename, dirname, join } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
+import { compileGlob, escapeGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { PatternIndex } from "./pattern-index.ts";
 
 /** A deployment may remove a link and create it again. No other entry may take its logs in between. */
 const KEEP_MISSING_MS = 10_000;
@@ -24,6 +26,8 @@ export class FolderAliases {
   readonly #links = new Map<string, Link>();
   /** By real path. */
   readonly #linkedPaths = new Map<string, Set<string>>();
+  /** The linked paths, by the directories that they may be switched to. Undefined if the links have changed since. */
+  #switchable: PatternIndex<{ readonly folder: string; readonly targets: readonly Glob[] }> | undefined;
 
   /** Sets the real path of each of an entry's directories. Returns each group that gains or loses a path, including that path. */
   set(entry: string, realPaths: ReadonlyMap<string, string>, monotonicMs: number): readonly AliasGroup[] {
@@ -64,6 +68,21 @@ export class FolderAliases {
     return folders.length < 2 ? [path] : folders.map((folder) => join(folder, basename(path)));
   }
 
+  /** The paths that a file has had or will have while a link points to its directory, as `current` does to each release in turn. */
+  throughSwitchedLinks(path: string): readonly string[] {
+    if (this.#switchable === undefined) {
+      this.#switchable = new PatternIndex();
+      for (const [folder, { real }] of this.#links) {
+        const targets = otherVersionsOf(real, folder);
+        this.#switchable.add(targets, { folder, targets });
+      }
+    }
+    const [real = ""] = this.#groupOf(dirname(path));
+    return [...this.#switchable.leadingTo(real)]
+      .filter(({ targets }) => matchesAny(targets, real))
+      .map(({ folder }) => join(folder, basename(path)));
+  }
+
   #groupOf(folder: string): AliasGroup {
     const real = this.#links.get(folder)?.real ?? folder;
     return [real, ...(this.#linkedPaths.get(real) ?? [])];
@@ -78,6 +97,7 @@ export class FolderAliases {
 
   #link(folder: string, link: Link): AliasGroup {
     this.#links.set(folder, link);
+    this.#switchable = undefined;
     getOrCompute(this.#linkedPaths, link.real, () => new Set()).add(folder);
     return this.#groupOf(folder);
   }
@@ -85,8 +105,18 @@ export class FolderAliases {
   #unlink(folder: string, { real }: Link): AliasGroup {
     const group = this.#groupOf(folder);
     this.#links.delete(folder);
+    this.#switchable = undefined;
     const others = this.#linkedPaths.get(real);
     if (others?.delete(folder) === true && others.size === 0) this.#linkedPaths.delete(real);
     return group;
   }
+}
+
+/** A name of the target is a version or a date if it has a digit, and the linked path lacks it. */
+function otherVersionsOf(real: string, linked: string): readonly Glob[] {
+  const kept = new Set(linked.split("/"));
+  const names = real
+    .split("/")
+    .map((name) => (/\d/.test(name) && !kept.has(name) ? "*[0-9]*" : escapeGlob(name)));
+  return compileGlob(names.join("/"));
 }

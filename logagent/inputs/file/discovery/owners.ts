@@ -1,7 +1,7 @@
 import { dirname, resolve } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
-import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { possibleFormerPaths, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
@@ -27,9 +27,9 @@ interface Owner {
   readonly config: OwnerConfig;
 }
 
-/** The fields that decide which files an entry owns. */
+/** The fields that decide which files an entry owns, and the rules that its logs keep under other names. */
 export type OwnerConfig = Pick<FileEntry, "path"> &
-  Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks" | "kubernetes" | "followSymlinks">>;
+  Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks" | "kubernetes" | "followSymlinks" | "redact">>;
 
 /** Whether an entry selects the pod whose volume has this path. Undefined if the pod is unknown. */
 type SelectsPod = (entry: OwnerConfig, path: string) => boolean | undefined;
@@ -62,6 +62,7 @@ export class PathOwners {
   /** The index from before an entry was last removed. */
   #formerByFolder = this.#byFolder;
   #withRotated: readonly Owner[] = [];
+  #redacting: ReadonlySet<string> = new Set();
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
 
@@ -154,6 +155,9 @@ export class PathOwners {
     this.#byFolder = new PatternIndex();
     for (const candidate of candidates) this.#byFolder.add(candidate.globs, candidate);
     this.#withRotated = candidates.filter(({ rotated }) => rotated.length > 0);
+    this.#redacting = new Set(
+      candidates.filter(({ config }) => config.redact?.length).map(({ path }) => path),
+    );
     this.#owners.clear();
     this.#version += 1;
   }
@@ -213,6 +217,27 @@ export class PathOwners {
   /** Like `ownerOf`, but among the entries of all sinks. */
   ownerInAnySink(path: string): OwnerConfig | undefined {
     return this.#claimant(path, this.#byFolder)?.config;
+  }
+
+  /** Whether any other entry has redaction rules. */
+  isRedactionElsewhere(entry: string): boolean {
+    return this.#redacting.size > (this.#redacting.has(entry) ? 1 : 0);
+  }
+
+  /** The entries of any sink whose log a file may be: under the name that it had before a rotation, or once a link is switched. */
+  relativesOf(path: string): readonly OwnerConfig[] {
+    const names = [path, ...possibleFormerPaths(path)];
+    const paths = names.flatMap((one) => [
+      ...this.#aliases.of(one),
+      ...this.#aliases.throughSwitchedLinks(one),
+    ]);
+    const owners = paths.flatMap((one) => this.#claimant(one, this.#byFolder) ?? []);
+    const declaring = this.#withRotated.filter(({ rotated }) =>
+      paths.some((one) => matchesAny(rotated, one)),
+    );
+    return [...new Set([...owners, ...declaring])]
+      .sort((a, b) => a.place - b.place)
+      .map(({ config }) => config);
   }
 
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */

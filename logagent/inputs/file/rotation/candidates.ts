@@ -71,10 +71,8 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import { COPY_TAKES_MS, copiedAtMs, isReplaced, mayBeCopyByTime } from "./quick-search.ts";
-
-/** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
-const COPY_WAIT_MS = 60_000;
+import { originOfForeignArchive, originOfForeignCopy } from "./other-entries.ts";
+import { COPY_TAKES_MS, COPY_WAIT_MS, copiedAtMs, isReplaced, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
   kind: "ambiguous",
@@ -184,7 +182,24 @@ export class CandidateSearch {
     this.#checkRace(facts, unknown);
   }
 
-  add(candidate: Candidate): void {
+  /** Call this after all other searches have explained this entry's own copies. */
+  findForeignCopies(): void {
+    for (const { checkpoint, place, logPath, key } of this.findings.scanResults.values()) {
+      if (checkpoint !== undefined || place.kind !== "live" || isArchive(place) || this.#explained.has(key))
+        continue;
+      const origin = originOfForeignCopy(place, this.context);
+      if (origin !== undefined)
+        this.add({ path: place.path, stats: place.stats, logPath, origin, classification: undefined });
+    }
+  }
+
+  add(found: Candidate): void {
+    const foreign =
+      found.origin.kind === "new" && found.classification !== undefined && isArchive(found)
+        ? originOfForeignArchive(found, found.origin.head, this.context)
+        : undefined;
+    const candidate =
+      foreign === undefined ? found : { ...found, origin: foreign, classification: undefined };
     const { origin, classification, logPath, path, stats } = candidate;
     if (origin.kind !== "copy" && isSystemBinary(path, this.context.openLimits)) return;
     if (origin.kind === "changing") this.findings.racedPaths.add(logPath);

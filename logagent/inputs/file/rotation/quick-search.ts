@@ -26,6 +26,8 @@ import type { SourceContext } from "../task/context.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
 export const COPY_TAKES_MS = 600_000;
+/** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
+export const COPY_WAIT_MS = 60_000;
 
 /** A larger directory is not read here, because thousands of its files may be truncated at once. The next search reads it once. */
 const FOLDER_BYTES_MAX = 8n * 1024n;
@@ -99,7 +101,7 @@ export function mayBeMatchedCopy(checkpoint: Checkpoint, { deps }: SourceContext
 /** Whether a file's first bytes are those of one of these logs, or of an earlier stream at its path. */
 export function startsLikeLog(
   head: Buffer,
-  { logs, except }: { readonly logs: readonly string[]; readonly except: Checkpoint },
+  { logs, except }: { readonly logs: readonly string[]; readonly except?: Checkpoint },
   context: SourceContext,
 ): boolean {
   const isOfStream = (one: Checkpoint) =>

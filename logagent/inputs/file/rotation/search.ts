@@ -110,6 +110,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     await learnedNames.find(facts, isInWindow);
     await datedTargets.find(facts, isInWindow);
   }
+  candidates.findForeignCopies();
   const missedFiles = new MissedFiles(candidates);
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);

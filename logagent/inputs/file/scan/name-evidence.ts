@@ -271,7 +271,8 @@ export class NameEvidence {
   #checkUnopened(file: TrackedFile): void {
     const { path, lastEvent } = file;
     if (this.#waitsAsCopy(file) && file.arrival === "created" && this.#isOwed(file)) return;
-    const isSkipped = this.#context.matches(path) && mayExist(path);
+    // A link may have given the path to another entry, whose scan finds the file.
+    const isSkipped = (this.#context.matches(path) || this.#newOwnerOf(path) !== undefined) && mayExist(path);
     this.#drain();
     if (file.lastEvent !== lastEvent) return;
     if (isSkipped) this.#log.remove(file);

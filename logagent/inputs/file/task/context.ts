@@ -123,6 +123,8 @@ export class SourceContext {
   readonly timing = new ScanSchedule();
   readonly flush: FlushSchedule;
   readonly pacing: Pacing;
+  /** In milliseconds since the Unix epoch. */
+  readonly startedAtMs: number;
   /** When an earlier task last saw a file of the entry, in milliseconds since the Unix epoch. Undefined: it has left no checkpoint. */
   readonly lastRunMs: number | undefined;
   /** The matching paths that the agent writes itself, as of the last scan. */
@@ -135,6 +137,7 @@ export class SourceContext {
     this.patterns = withLinkedPaths(entry, deps.owners.links);
     this.confine = confinement(entry, deps.volumes);
     this.deps = deps;
+    this.startedAtMs = deps.clock.wallMs();
     for (const { seenAtMs } of deps.checkpoints.ofEntry(entry.path))
       this.lastRunMs = Math.max(this.lastRunMs ?? 0, seenAtMs);
     this.flush = deps.flush ?? new FlushSchedule(deps.clock);
@@ -150,7 +153,7 @@ export class SourceContext {
       problems,
     });
     this.metadata = deps.openMetadata?.(this);
-    this.settings = new FileSettingsTable(entry, this.metadata);
+    this.settings = new FileSettingsTable(entry, this.metadata, deps.owners);
   }
 
   /** Whether `from: end` skips what a scan finds now, because the entry is new. */

@@ -6,6 +6,8 @@ import { NO_TOPIC } from "../../../outputs/output.ts";
 import type { ContainerMetadata } from "../../../pipeline/rules/container-metadata.ts";
 import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { PathOwners } from "../discovery/owners.ts";
+import { InheritedRedaction } from "./inherited-redaction.ts";
 
 export interface FileMetadata {
   /** The entry, or a variant of it with other rules. Equal variants are the same object. */
@@ -58,7 +60,7 @@ export type FileSettings =
 
 const WAITING: FileSettings = { kind: "waiting" };
 
-/** The settings of each file. They change only in {@link refresh}, so they are constant during a shipment. */
+/** The settings of each file. Except for inherited redaction, they change only in {@link refresh}, and so not during a shipment. */
 export class FileSettingsTable {
   readonly #entry: FileEntry;
   readonly #source: MetadataSource | undefined;
@@ -72,8 +74,10 @@ export class FileSettingsTable {
   readonly #common: FileSettings | undefined;
   /** An excluded file's lines are read and dropped. That keeps its checkpoint moving, so its deletion is no loss. */
   readonly #excluded: ReadyFileSettings;
+  readonly #inherited: InheritedRedaction;
 
-  constructor(entry: FileEntry, source: MetadataSource | undefined) {
+  constructor(entry: FileEntry, source: MetadataSource | undefined, owners: PathOwners) {
+    this.#inherited = new InheritedRedaction(entry, owners);
     this.#entry = entry;
     this.#source = source;
     this.#requiresMetadata = source?.decidesRules === true && entry.missingMetadata !== "ship";
@@ -87,11 +91,10 @@ export class FileSettingsTable {
   }
 
   of(checkpoint: Checkpoint): FileSettings {
-    return (
-      this.#common ??
-      this.#settings.get(checkpoint) ??
-      this.#findForShipment(checkpoint.path, true, checkpoint)
-    );
+    const { path } = checkpoint;
+    const own =
+      this.#common ?? this.#settings.get(checkpoint) ?? this.#findForShipment(path, true, checkpoint);
+    return this.#withInherited(own, path);
   }
 
   /** Whether the file's lines stay on the host because metadata that decides about them is overdue. It may never arrive. */
@@ -108,12 +111,13 @@ export class FileSettingsTable {
 
   /** The current settings of any file of the entry, without waiting for metadata. The caller must check `isUnfiltered`. */
   ofPath(path: string): FileSettings {
-    return this.#common ?? this.#find(path, false);
+    return this.#withInherited(this.#common ?? this.#find(path, false), path);
   }
 
   /** The settings that a file's first unacknowledged line would get now. The caller must check `isUnfiltered`. */
   currentOf(checkpoint: Checkpoint): FileSettings {
-    return this.#common ?? this.#find(checkpoint.path, true, checkpoint);
+    const { path } = checkpoint;
+    return this.#withInherited(this.#common ?? this.#find(path, true, checkpoint), path);
   }
 
   /** The entry, with the rules that apply to this file. */
@@ -162,6 +166,12 @@ export class FileSettingsTable {
       found.rules !== settings.rules ||
       !isDeepStrictEqual(found.metadata, settings.metadata)
     );
+  }
+
+  #withInherited(settings: FileSettings, path: string): FileSettings {
+    if (settings.kind !== "ready") return settings;
+    const rules = this.#inherited.addTo(settings.rules, path);
+    return rules === settings.rules ? settings : { ...settings, rules };
   }
 
   #findForShipment(path: string, mayWait: boolean, at: StreamOffset): FileSettings {
