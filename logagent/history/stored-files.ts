@@ -4,7 +4,7 @@ import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
+import { possibleFormerPaths, unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
@@ -65,25 +65,47 @@ export async function listCandidates(
   isWanted: (logPath: string) => boolean,
   options: Abortable,
 ): Promise<readonly Candidate[]> {
+  const { checkpoints } = context.deps;
   // An unread archive may yet turn out to hold another checkpoint's stream.
-  const known = [...context.deps.checkpoints.ofEntry(context.entry.path)].filter(
-    (one) => isWanted(one.path) && !isUnreadCompressed(one),
-  );
+  const isOwn = (one: Checkpoint) =>
+    entryOfLog(one, context) === context.entry.path && !isUnreadCompressed(one);
+  const paths = new Set(Array.from(checkpoints.ofEntry(context.entry.path), ({ path }) => path));
+  const all = [...paths].flatMap((path) => [...checkpoints.ofPath(path)]);
+  const known = all.filter((one) => isWanted(one.path) && isOwn(one));
   // A glob such as `app.log*` may have first matched a file under its rotated name, which is then its checkpoint's path.
   const byLog = new Map<string, Checkpoint[]>();
   for (const checkpoint of known)
     for (const log of [checkpoint.path, ...unambiguousActivePaths(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
-  const listing = await listGenerations(context, known, options);
+  const listing = await listGenerations(context, known, { ...options, hasShared: true });
   return listing.flatMap((file) => {
-    const own = context.deps.checkpoints
-      .find(file.stats)
-      .filter((one) => one.entry === context.entry.path && !isUnreadCompressed(one));
+    if (isOfOtherLog(file)) return [];
+    const own = checkpoints.find(file.stats).filter(isOwn);
     const ofLog = byLog.get(file.logPath) ?? [];
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
   });
+}
+
+/** A catch-all entry takes over the finished files of an earlier entry's log. They are still listed with that log, and get its topic. */
+function entryOfLog({ entry, path }: Checkpoint, { deps: { owners, checkpoints } }: SourceContext): string {
+  const owner = owners.known(owners.ownerOf(path) ?? entry) ?? entry;
+  if (owner === entry || !owners.matchesAnyAlias(entry, path)) return entry;
+  return Iterator.from(checkpoints.ofPath(path)).some((one) => one.entry === owner) ? owner : entry;
+}
+
+/** Whether the entry of another log lists the file. */
+function isOfOtherLog(file: Generation): boolean {
+  const { context, path, stats } = file;
+  const { checkpoints, owners } = context.deps;
+  const ofNames = possibleFormerPaths(path).flatMap((log) => [...checkpoints.ofPath(log)]);
+  const found = [...ofNames, ...checkpoints.find(stats)].findLast((one) => isFileOf(one, file));
+  return (
+    found !== undefined &&
+    !context.matches(found.path) &&
+    entryOfLog(found, context) === owners.ownerOf(found.path)
+  );
 }
 
 /** The start of a file's content. Throws like {@link openStored}. */

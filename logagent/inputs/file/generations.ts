@@ -46,17 +46,25 @@ interface KnownFile {
   readonly folder?: string | undefined;
 }
 
-/** The files of one entry. A file that could belong to several logs is listed once. */
+/**
+ * The files of one entry. A file that could belong to several logs is listed once. With `hasShared`, a file whose name another entry
+ * matches is a candidate too.
+ */
 export async function listGenerations(
   context: SourceContext,
   positions: readonly KnownFile[],
-  options: Abortable,
+  options: Abortable & { readonly hasShared?: boolean },
 ): Promise<readonly Generation[]> {
   const view = new DirectoryView(context, options);
   const { present, folders } = await new GlobMatcher(context).match(options);
   const files = new Map<string, Generation>();
-  const add = (file: NamedFile | undefined, logPath: string, role: Generation["role"]) => {
+  const isShared = (path: string) =>
+    options.hasShared === true && !context.matches(path) && context.deps.owners.selects(path);
+  const add = (file: NamedFile | undefined, logPath: string, ownRole: Generation["role"]) => {
     if (file === undefined) return;
+    const isForeign = context.isForeign(file.path);
+    if (isForeign && !isShared(file.path)) return;
+    const role = isForeign ? "candidate" : ownRole;
     const known = files.get(fileKeyOf(file.stats));
     if (known !== undefined && (known.role !== "candidate" || role === "candidate")) return;
     const folder = dirname(realPathOf(file.path) ?? file.path);
@@ -86,7 +94,6 @@ export async function listGenerations(
 
   for (const path of logs)
     for (const match of await view.namedAfter({ path, checkpoints: [], active: undefined }, [])) {
-      if (context.isForeign(match.path)) continue;
       const isCertain =
         match.name.isDeclared === true ||
         unambiguousActivePaths(match.path).includes(path) ||
@@ -99,7 +106,7 @@ export async function listGenerations(
   for (const { path = "", ino } of saved)
     for (const folder of await view.foldersFor(path, [])) {
       const found = ino === undefined ? undefined : (await view.list(folder)).files.get(ino);
-      if (ino === undefined || found === undefined || context.isForeign(found.path)) continue;
+      if (ino === undefined || found === undefined) continue;
       add(view.stat(toListedFile([ino, found])), originalOf(path) ?? path, "candidate");
     }
 
@@ -110,7 +117,7 @@ export async function listGenerations(
     for (const listed of (await view.list(folder)).files.entries().map(toListedFile)) {
       const names = [basename(listed.path), ...unambiguousActiveNames(basename(listed.path))];
       const [path] = names.flatMap((name) => logByName.get(name) ?? []);
-      if (path !== undefined && !context.isForeign(listed.path)) add(view.stat(listed), path, "candidate");
+      if (path !== undefined) add(view.stat(listed), path, "candidate");
     }
   }
   return [...files.values()];

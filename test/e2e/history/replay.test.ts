@@ -141,6 +141,28 @@ test("sends the earlier days that a symlink has pointed to, plain or compressed"
   assert.deepEqual((await everything(again)).map(textOf), numbered(1, 4, lineAt));
 });
 
+test("sends a log's rotated files to its own topic, although a catch-all entry matches them", async () => {
+  await using host = await fleet.host();
+  const [topic, rest, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "pay.log")];
+  writeLines(path.join(host.logs, "web.log"), [lineAt(4)]);
+  await host.collect({ path: log, topic }, { path: `${host.logs}/*`, topic: rest });
+  for (const [index, rotated] of [`${log}.2.gz`, `${log}.1`, undefined].entries()) {
+    writeLines(log, [lineAt(index + 1)]);
+    await fleet.records(topic, index + 1);
+    if (rotated !== undefined) rotate(log, rotated);
+  }
+  await host.drained();
+  // The catch-all takes over the finished file.
+  await host.kill();
+  await host.restart();
+  await host.drained();
+  const status = await fleet.json("replay", "--host", host.ip, ...between(0, 10), "--wait");
+  assert.partialDeepStrictEqual(status, { code: 0, state: "done" });
+  const replayed = async (name: string) =>
+    (await everything(name)).filter(({ headers }) => headers.replay).map(textOf);
+  assert.deepEqual([await replayed(topic), await replayed(rest)], [numbered(1, 4, lineAt), [lineAt(4)]]);
+});
+
 test("an offline host joins before the deadline, and not after it or after a cancel", async () => {
   await using host = await fleet.host();
   const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
