@@ -4,7 +4,7 @@ import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { possibleFormerPaths, unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
+import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
@@ -12,7 +12,8 @@ import { bytesAt } from "../files/probe.ts";
 import { msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
 import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
-import type { SourceContext } from "../inputs/file/public.ts";
+import { foreignStreamsOf, type SourceContext } from "../inputs/file/public.ts";
+import { hasFilters, protectsText } from "../pipeline/rules/selection.ts";
 import {
   type Checkpoint,
   hasSeenPastHeader,
@@ -70,14 +71,16 @@ export async function listCandidates(
   const isOwn = (one: Checkpoint) =>
     entryOfLog(one, context) === context.entry.path && !isUnreadCompressed(one);
   const paths = new Set(Array.from(checkpoints.ofEntry(context.entry.path), ({ path }) => path));
-  const all = [...paths].flatMap((path) => [...checkpoints.ofPath(path)]);
-  const known = all.filter((one) => isWanted(one.path) && isOwn(one));
+  const known = [...paths]
+    .filter(isWanted)
+    .flatMap((path) => [...checkpoints.ofPath(path)])
+    .filter(isOwn);
   // A glob such as `app.log*` may have first matched a file under its rotated name, which is then its checkpoint's path.
   const byLog = new Map<string, Checkpoint[]>();
   for (const checkpoint of known)
     for (const log of [checkpoint.path, ...unambiguousActivePaths(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
-  const listing = await listGenerations(context, known, { ...options, hasShared: true });
+  const listing = await listGenerations(context, known, { ...options, includesShared: true });
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
@@ -88,19 +91,28 @@ export async function listCandidates(
   });
 }
 
-/** A catch-all entry takes over the finished files of an earlier entry's log. They are still listed with that log, and get its topic. */
-function entryOfLog({ entry, path }: Checkpoint, { deps: { owners, checkpoints } }: SourceContext): string {
+/**
+ * A catch-all entry takes over an earlier entry's log in an old release. The file is still listed with that log, and gets its topic and rules,
+ * unless the catch-all may have hidden some of its text.
+ */
+function entryOfLog(
+  { entry, path }: Checkpoint,
+  { deps: { owners, checkpoints, scanned } }: SourceContext,
+): string {
   const owner = owners.known(owners.ownerOf(path) ?? entry) ?? entry;
-  if (owner === entry || !owners.matchesAnyAlias(entry, path)) return entry;
+  const rules = owner === entry ? undefined : scanned?.get(entry)?.entry;
+  if (rules === undefined || protectsText(rules) || hasFilters(rules) || !owners.matchesAnyAlias(entry, path))
+    return entry;
   return Iterator.from(checkpoints.ofPath(path)).some((one) => one.entry === owner) ? owner : entry;
 }
 
 /** Whether the entry of another log lists the file. */
 function isOfOtherLog(file: Generation): boolean {
-  const { context, path, stats } = file;
+  const { context, stats } = file;
   const { checkpoints, owners } = context.deps;
-  const ofNames = possibleFormerPaths(path).flatMap((log) => [...checkpoints.ofPath(log)]);
-  const found = [...ofNames, ...checkpoints.find(stats)].findLast((one) => isFileOf(one, file));
+  const found = [...foreignStreamsOf(file, context), ...checkpoints.find(stats)].findLast((one) =>
+    isFileOf(one, file),
+  );
   return (
     found !== undefined &&
     !context.matches(found.path) &&

@@ -47,19 +47,19 @@ interface KnownFile {
 }
 
 /**
- * The files of one entry. A file that could belong to several logs is listed once. With `hasShared`, a file whose name another entry
+ * The files of one entry. A file that could belong to several logs is listed once. With `includesShared`, a file whose name another entry
  * matches is a candidate too.
  */
 export async function listGenerations(
   context: SourceContext,
   positions: readonly KnownFile[],
-  options: Abortable & { readonly hasShared?: boolean },
+  options: Abortable & { readonly includesShared?: boolean },
 ): Promise<readonly Generation[]> {
   const view = new DirectoryView(context, options);
   const { present, folders } = await new GlobMatcher(context).match(options);
   const files = new Map<string, Generation>();
   const isShared = (path: string) =>
-    options.hasShared === true && !context.matches(path) && context.deps.owners.selects(path);
+    options.includesShared === true && !context.matches(path) && context.deps.owners.selects(path);
   const add = (file: NamedFile | undefined, logPath: string, ownRole: Generation["role"]) => {
     if (file === undefined) return;
     const isForeign = context.isForeign(file.path);

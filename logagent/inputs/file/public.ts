@@ -17,6 +17,7 @@ export { commit, commitWithoutTask, reportLoss } from "./registry/commit.ts";
 export { HeldFiles } from "./registry/held-files.ts";
 export { startPruning } from "./registry/pruner.ts";
 export { FileRegistry } from "./registry/registry.ts";
+export { foreignStreamsOf } from "./rotation/other-entries.ts";
 export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";
 export { abandonHeldFiles } from "./scan/hand-over.ts";
 export { holdFiles } from "./scan/hold.ts";

@@ -152,9 +152,11 @@ test("sends a log's rotated files to its own topic, although a catch-all entry m
     if (rotated !== undefined) rotate(log, rotated);
   }
   await host.drained();
-  // The catch-all takes over the finished file.
   await host.kill();
   await host.restart();
+  await host.drained();
+  renameSync(`${log}.2.gz`, `${log}.3.gz`);
+  rotate(`${log}.1`, `${log}.2.gz`);
   await host.drained();
   const status = await fleet.json("replay", "--host", host.ip, ...between(0, 10), "--wait");
   assert.partialDeepStrictEqual(status, { code: 0, state: "done" });
@@ -162,6 +164,46 @@ test("sends a log's rotated files to its own topic, although a catch-all entry m
     (await everything(name)).filter(({ headers }) => headers.replay).map(textOf);
   assert.deepEqual([await replayed(topic), await replayed(rest)], [numbered(1, 4, lineAt), [lineAt(4)]]);
 });
+
+for (const redact of [[], [{ pattern: "hunter2" }]])
+  test(`sends an old release's log with the rules of its ${redact.length > 0 ? "redacting catch-all" : "own"} entry`, async () => {
+    await using host = await fleet.host();
+    const [topic, rest, current] = [
+      await fleet.topic(),
+      await fleet.topic(),
+      path.join(host.logs, "current"),
+    ];
+    const logOf = (release: number) => path.join(host.logs, `releases/${release}/pay.log`);
+    for (const release of [1, 2]) {
+      mkdirSync(path.dirname(logOf(release)), { recursive: true });
+      symlinkSync(path.dirname(logOf(release)), `${current}.new`);
+      renameSync(`${current}.new`, current);
+      if (release === 1)
+        await host.collect(
+          { path: `${current}/pay.log`, topic },
+          { path: `${host.logs}/releases/*/*.log`, topic: rest, redact },
+        );
+      await host.drained();
+      writeLines(logOf(release), [lineAt(release)]);
+      await fleet.records(topic, release);
+    }
+    // The catch-all takes over the file when the first entry has finished it.
+    await eventually(async () => {
+      await host.kill();
+      await host.restart();
+      await host.drained();
+      appendFileSync(logOf(1), `${timeAt(3)} hunter2\n`);
+      await host.drained();
+      assert.notEqual((await everything(rest)).length, 0);
+    }, PATIENT);
+    await fleet.json("replay", "--host", host.ip, ...between(0, 10), "--wait");
+    const replayed = async (name: string) =>
+      (await everything(name)).filter(({ headers }) => headers.replay).map(textOf);
+    const [own, other] = [await replayed(topic), await replayed(rest)];
+    assert.ok((redact.length > 0 ? other : own).includes(lineAt(1)));
+    if (redact.length > 0) assert.doesNotMatch([...own, ...other].join(), /hunter2/);
+    else assert.deepEqual(other, []);
+  });
 
 test("an offline host joins before the deadline, and not after it or after a cancel", async () => {
   await using host = await fleet.host();

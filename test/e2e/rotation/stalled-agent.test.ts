@@ -931,7 +931,7 @@ suite("a catch-all entry", () => {
         const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' ${options} '}' > config`;
         const agent = await start(t, { entries, before: `mkdir log; ${config}; ${write(0)}` });
         if (first === "the catch-all") agent.tasks.reverse();
-        // The catch-all takes over a rotated file when it has lingered.
+        // The log's entry closes a rotated file after a minute.
         await agent.run(`${write(1)}; ${logrotate}; ${write(2)}`, { polls: 80 });
         await agent.run(`${write(3)}; ${logrotate}; ${write(4)}`);
         await agent.runWhileStopped(":");
@@ -961,11 +961,46 @@ suite("a catch-all entry", () => {
   test("ships a log that only starts like another entry's, and holds the watermark until then", async (t) => {
     const agent = await start(t, { entries, before: "mkdir log; echo header > log/pay.log" });
     agent.tasks.reverse();
-    await agent.run("printf 'header\\nown\\n' > log/pay-2.log");
+    await agent.run("sleep 0.03; echo header > log/pay-2.log");
     assert.deepEqual((await agent.watermark()).behind, [["pay-2.log", undefined]]);
     t.mock.method(agent.clock, "wallMs", () => Date.now() + 61_000);
     await agent.run(":");
-    assert.deepEqual([agent.lines(), agent.losses()], [["header", "header", "own"], []]);
+    assert.deepEqual([agent.lines(), agent.losses()], [["header", "header"], []]);
+  });
+
+  for (const path of ["log/job-*.log", "log/*"])
+    for (const first of ["printf 'banner\\nown\\n'", ":"])
+      test(`${path} does not wait with a short-lived log that is no copy, created by ${first}`, async (t) => {
+        const entries = [{ path: "log/job.log" }, { path }];
+        const agent = await start(t, { entries, before: "mkdir log; echo banner > log/job.log" });
+        await agent.run(`sleep 0.03; ${first} > log/job-7.log`, { polls: 1 });
+        await agent.run("echo last >> log/job-7.log; rm log/job-7.log");
+        assert.deepEqual([agent.lines().at(-1), agent.losses()], ["last", []]);
+      });
+
+  test("leaves the late lines of a rotated file to the log's entry", async (t) => {
+    const entries = [{ path: "log/pay.log", exclude: ["debug"] }, { path: "log/*" }];
+    const agent = await start(t, { entries, before: "mkdir log; echo 0 > log/pay.log" });
+    await agent.run("mv log/pay.log log/pay.log.1; echo 1 > log/pay.log", { polls: 90 });
+    await agent.run("printf 'debug\\n2\\n' >> log/pay.log.1", { polls: 20 });
+    assert.deepEqual([agent.lines(), agent.losses()], [["0", "1", "2"], []]);
+  });
+
+  for (const paths of [
+    ["audit-8080.log", "*.log"],
+    ["audit-20270101.log", "*.log"],
+    ["api2.log", "api.log"],
+  ] as const)
+    test(`${paths[0]} gets no masks from a later ${paths[1]}`, async (t) => {
+      const entries = [{ path: `log/${paths[0]}` }, { path: `log/${paths[1]}`, redact }];
+      const agent = await start(t, { entries, before: `mkdir log; ${write(0, `log/${paths[0]}`)}` });
+      assert.deepEqual(agent.lines(), ["password=0"]);
+    });
+
+  test("is not an entry for api2.log, which gets no masks from an earlier one for api.log", async (t) => {
+    const entries = [{ path: "log/api.log", redact }, { path: "log/api2.log" }];
+    const agent = await start(t, { entries, before: `mkdir log; ${write(0, "log/api2.log")}` });
+    assert.deepEqual(agent.lines(), ["password=0"]);
   });
 
   suite("for all releases applies the redaction of the current one", () => {

@@ -61,7 +61,7 @@ export class PathOwners {
   #byFolder = new PatternIndex<Owner>();
   /** The index from before an entry was last removed. */
   #formerByFolder = this.#byFolder;
-  #withRotated: readonly Owner[] = [];
+  #byRotated = new PatternIndex<Owner>();
   #redacting: ReadonlySet<string> = new Set();
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
@@ -153,8 +153,11 @@ export class PathOwners {
   #setOrder(candidates: readonly Owner[]): void {
     this.#order = new Map(candidates.map((candidate) => [candidate.path, candidate]));
     this.#byFolder = new PatternIndex();
-    for (const candidate of candidates) this.#byFolder.add(candidate.globs, candidate);
-    this.#withRotated = candidates.filter(({ rotated }) => rotated.length > 0);
+    this.#byRotated = new PatternIndex();
+    for (const candidate of candidates) {
+      this.#byFolder.add(candidate.globs, candidate);
+      this.#byRotated.add(candidate.rotated, candidate);
+    }
     this.#redacting = new Set(
       candidates.filter(({ config }) => config.redact?.length).map(({ path }) => path),
     );
@@ -224,20 +227,25 @@ export class PathOwners {
     return this.#redacting.size > (this.#redacting.has(entry) ? 1 : 0);
   }
 
-  /** The entries of any sink whose log a file may be: under the name that it had before a rotation, or once a link is switched. */
-  relativesOf(path: string): readonly OwnerConfig[] {
-    const names = [path, ...possibleFormerPaths(path)];
-    const paths = names.flatMap((one) => [
+  /** The logs that an entry's file may be a rotated file of. `app-2.log` counts only if the entry is a catch-all, which matches `app.log` too. */
+  formerLogsOf(entry: string, path: string): readonly string[] {
+    const certain = unambiguousActivePaths(path);
+    return possibleFormerPaths(path).filter(
+      (log) => certain.includes(log) || this.matchesAnyAlias(entry, log),
+    );
+  }
+
+  /** The earlier entries of any sink whose log an entry's file may be: before a rotation, or once a link is switched. */
+  earlierOwnersOf(entry: string, path: string): readonly OwnerConfig[] {
+    const paths = [path, ...this.formerLogsOf(entry, path)].flatMap((one) => [
       ...this.#aliases.of(one),
       ...this.#aliases.throughSwitchedLinks(one),
     ]);
-    const owners = paths.flatMap((one) => this.#claimant(one, this.#byFolder) ?? []);
-    const declaring = this.#withRotated.filter(({ rotated }) =>
-      paths.some((one) => matchesAny(rotated, one)),
+    const owners = paths.flatMap((one) =>
+      [this.#claimant(one, this.#byFolder) ?? [], this.#rotatingTo(one)].flat(),
     );
-    return [...new Set([...owners, ...declaring])]
-      .sort((a, b) => a.place - b.place)
-      .map(({ config }) => config);
+    const { place = Number.POSITIVE_INFINITY } = this.#order.get(entry) ?? {};
+    return [...new Set(owners)].filter((owner) => owner.place < place).map(({ config }) => config);
   }
 
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */
@@ -263,7 +271,11 @@ export class PathOwners {
 
   /** The `path` of each entry whose `rotated` glob matches a file. */
   rotatingTo(path: string): readonly string[] {
-    return this.#withRotated.filter(({ rotated }) => matchesAny(rotated, path)).map((owner) => owner.path);
+    return this.#rotatingTo(path).map((owner) => owner.path);
+  }
+
+  #rotatingTo(path: string): readonly Owner[] {
+    return [...this.#byRotated.leadingTo(path)].filter(({ rotated }) => matchesAny(rotated, path));
   }
 
   /** Returns the `path` of an entry if the entry is still in the config, and ships to this sink. */

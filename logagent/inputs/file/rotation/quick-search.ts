@@ -101,7 +101,7 @@ export function mayBeMatchedCopy(checkpoint: Checkpoint, { deps }: SourceContext
 /** Whether a file's first bytes are those of one of these logs, or of an earlier stream at its path. */
 export function startsLikeLog(
   head: Buffer,
-  { logs, except }: { readonly logs: readonly string[]; readonly except?: Checkpoint },
+  { logs, except }: { readonly logs: readonly string[]; readonly except: Checkpoint },
   context: SourceContext,
 ): boolean {
   const isOfStream = (one: Checkpoint) =>

@@ -26,7 +26,7 @@ import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
 import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { NameEvents } from "../discovery/hint-relays.ts";
 import type { Hint } from "../discovery/hints.ts";
 import { type NameLog, TRACKED_FILES_MAX, type TrackedFile } from "../discovery/name-log.ts";
@@ -410,23 +410,6 @@ export class NameEvidence {
   #drain(): void {
     this.#streams.watches?.drain();
   }
-}
-
-/** Whether this is a catch-all entry, and the file is a renamed log that its own entry will find and finish. */
-export function isOwedByEarlierEntry(
-  { path, stats }: NamedFile,
-  { entry, patterns, deps }: SourceContext,
-): boolean {
-  const { owners, registry } = deps;
-  const checkpoint = registry.checkpointsOf(stats).at(-1);
-  if (checkpoint === undefined || [entry.path, EXCLUDED].includes(checkpoint.entry)) return false;
-  if (isDone(checkpoint) || checkpoint.presence !== "present") return false;
-  const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
-  if (!folders.includes(dirname(path))) return false;
-  return (
-    owners.ownerOf(checkpoint.path) === checkpoint.entry &&
-    owners.matchesAnyAlias(patterns.path, checkpoint.path)
-  );
 }
 
 /** Fills a pattern's wildcards with a letter, and its character classes with their first member. It may not match a negated class. */

@@ -38,6 +38,7 @@ import type { NewlyOpen } from "../registry/open-file.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
+import { isOwedByEarlierEntry } from "../rotation/other-entries.ts";
 import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs, wasAtPath } from "../stream/blind-window.ts";
@@ -47,7 +48,6 @@ import type { SourceContext } from "../task/context.ts";
 import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { warnIfMirrored } from "./mirrored-logs.ts";
-import { isOwedByEarlierEntry } from "./name-evidence.ts";
 import { reportSkippedArchive } from "./skipped-archives.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */

@@ -1,5 +1,5 @@
 // A catch-all entry also matches `pay.log.1`, and `releases/7/log/pay.log` before and after `current` points there. Neither a name nor a
-// link proves that such a file is the other entry's log, so the catch-all ships it. But it applies that entry's redaction too.
+// link proves that such a file is an earlier entry's log, so the catch-all ships it. But it applies that entry's redaction too.
 
 import { getOrCompute } from "../../../../base/memoize.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
@@ -9,7 +9,7 @@ import type { PathOwners } from "../discovery/owners.ts";
 /** The size of the cache by path. It is cleared when it is full or the owners change. */
 const PATHS_MAX = 50_000;
 
-/** Adds the `redact` rules of other entries to those of one task's files. */
+/** Adds the `redact` rules of earlier entries to those of one task's files. */
 export class InheritedRedaction {
   readonly #entry: FileEntry;
   readonly #owners: PathOwners;
@@ -38,7 +38,7 @@ export class InheritedRedaction {
   }
 
   #find(path: string): readonly Redaction[] {
-    const others = this.#owners.relativesOf(path).filter((other) => other.path !== this.#entry.path);
+    const others = this.#owners.earlierOwnersOf(this.#entry.path, path);
     const byText = new Map(
       others.flatMap(({ redact = [] }) => redact).map((rule) => [JSON.stringify(rule), rule]),
     );
