@@ -3,14 +3,19 @@ import { mayHideLines, type Problem, type ProblemCode } from "../../../conf/diag
 import type { TaskStatus } from "../../inputs/task.ts";
 
 /** These delay no line. If an unknown pod's lines do wait, the task also has `waiting-for-metadata`. */
-const POD_WARNINGS: readonly ProblemCode[] = ["pod-hint-ignored", "invalid-pod-hint", "pod-not-found"];
+const WARNINGS: readonly ProblemCode[] = [
+  "entries-overlap",
+  "pod-hint-ignored",
+  "invalid-pod-hint",
+  "pod-not-found",
+];
 
 /** What holds back a task's watermark. Undefined if its status shows no cause. */
 export function whyBehind(
   status: Pick<TaskStatus, "state" | "problems" | "heldBy" | "bytesBehind">,
 ): string | undefined {
   const { state, heldBy, bytesBehind } = status;
-  const problems = status.problems.filter(({ code }) => !POD_WARNINGS.includes(code));
+  const problems = status.problems.filter(({ code }) => !WARNINGS.includes(code));
   const blocking = state === "waiting" ? problems[0] : problems.find(mayHideLines);
   if (blocking?.code === "waiting-for-metadata") return whyNoMetadata(blocking, problems);
   if (blocking !== undefined) return blocking.message;

@@ -22,3 +22,10 @@ test("a warning about a pod that is shipped is no cause", () => {
   const hint = { pod: "shop/a", pods: 1, annotation: "logagent/exclude", reason: "kubernetes.hints is off" };
   assert.equal(causeOf(NOT_FOUND, problem("pod-hint-ignored", hint)), "");
 });
+
+test("an overlap with an earlier entry is no cause", () => {
+  assert.equal(
+    causeOf(problem("entries-overlap", { path: "/a.log", more: 0, reason: "it comes first" })),
+    "",
+  );
+});
