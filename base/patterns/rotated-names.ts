@@ -18,6 +18,9 @@ const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
 /** A date in directory names: `2026-12-19`, `2026/12/9`, `2026-12`. */
 export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
+/** The usual names of a directory for rotated files. Any other subdirectory may belong to another program. */
+export const ARCHIVE_FOLDER =
+  /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 const ONE_NUMBER = /^\d+$/;
 const LAST_NUMBER = /\d+(?=\D*$)/;
 /** An instance number followed by a date: `220261121`, `2-20261121`. Unix timestamps don't match. */
@@ -151,6 +154,12 @@ export function possibleFormerPaths(path: string): readonly string[] {
   const folder = path.slice(0, path.lastIndexOf("/") + 1);
   const originals = [...parseRotatedName(path), ...parseUnsuffixedName(path)].map(({ original }) => original);
   return [...new Set(originals)].map((name) => folder + name);
+}
+
+/** Like {@link unambiguousActivePaths}, in the parent of a directory that is named like logrotate's `olddir`. */
+export function activePathsAbove(path: string): readonly string[] {
+  const [, parent, folder = "", name = ""] = /^(.*\/)([^/]+)\/([^/]+)$/.exec(path) ?? [];
+  return ARCHIVE_FOLDER.test(folder) ? unambiguousActiveNames(name).map((log) => parent + log) : [];
 }
 
 /** The lookup keys for the rotated files of the log at `path`. A key matches a name's `original` or `wildcard`. */

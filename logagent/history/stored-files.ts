@@ -9,7 +9,7 @@ import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
 import { bytesAt } from "../files/probe.ts";
-import { msOf } from "../files/times.ts";
+import { hasMtimeOf, isArchive, msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
 import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
 import { foreignStreamsOf, type SourceContext } from "../inputs/file/public.ts";
@@ -110,9 +110,9 @@ function entryOfLog(
 function isOfOtherLog(file: Generation): boolean {
   const { context, stats } = file;
   const { checkpoints, owners } = context.deps;
-  const found = [...foreignStreamsOf(file, context), ...checkpoints.find(stats)].findLast((one) =>
-    isFileOf(one, file),
-  );
+  // No search needs the archive of a stream that was read to its end, so its checkpoint may not name it.
+  const isOfFile = (one: Checkpoint) => isFileOf(one, file) || (isArchive(file) && hasMtimeOf(stats, one));
+  const found = [...foreignStreamsOf(file, context), ...checkpoints.find(stats)].findLast(isOfFile);
   return (
     found !== undefined &&
     !context.matches(found.path) &&
@@ -145,13 +145,14 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   using files = new DisposableStack();
   const { context, role } = candidate;
   const generation = files.use(OpenGeneration.open(candidate));
-  const { fd, isArchive } = await generation.content(options);
+  const { fd, isArchive: isDecompressed } = await generation.content(options);
   const { size: fileSize, mtimeMs } = fstatSync(fd);
   const size = writtenSize(fd, fileSize);
   const [head, tail] = [hashBefore(fd, Math.min(size, FINGERPRINT_BYTES)), hashBefore(fd, size)];
   const checkpoint = checkpointOf(candidate, { fd, size });
-  const isForeign = role === "candidate" || excludedPaths(context.patterns)?.has(candidate.path) === true;
-  if (checkpoint === undefined && isForeign) return undefined;
+  const isExcluded = excludedPaths(context.patterns)?.has(candidate.path) === true;
+  if (checkpoint === undefined && (role === "candidate" || isExcluded || context.isForeign(candidate.path)))
+    return undefined;
   const opened = files.move();
   const idRanges = checkpoint === undefined ? [derivedRange(candidate, fd)] : coveringRanges(checkpoint);
   const last = idRanges.findLast(({ from }) => from < size) ?? idRanges[0]!;
@@ -163,7 +164,7 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
     fd,
     size,
     mtimeMs,
-    isLive: role === "live" && !isArchive,
+    isLive: role === "live" && !isDecompressed,
     isShortCopy: isCopy || (checkpoint?.offset ?? 0) > size,
     context,
     source: { candidate, checkpoint },

@@ -48,7 +48,7 @@ interface KnownFile {
 
 /**
  * The files of one entry. A file that could belong to several logs is listed once. With `includesShared`, a file whose name another entry
- * matches is a candidate too.
+ * matches is listed too.
  */
 export async function listGenerations(
   context: SourceContext,
@@ -58,13 +58,11 @@ export async function listGenerations(
   const view = new DirectoryView(context, options);
   const { present, folders } = await new GlobMatcher(context).match(options);
   const files = new Map<string, Generation>();
-  const isShared = (path: string) =>
-    options.includesShared === true && !context.matches(path) && context.deps.owners.selects(path);
-  const add = (file: NamedFile | undefined, logPath: string, ownRole: Generation["role"]) => {
-    if (file === undefined) return;
-    const isForeign = context.isForeign(file.path);
-    if (isForeign && !isShared(file.path)) return;
-    const role = isForeign ? "candidate" : ownRole;
+  const isWanted = (path: string) =>
+    !context.isForeign(path) ||
+    (options.includesShared === true && !context.matches(path) && context.deps.owners.selects(path));
+  const add = (file: NamedFile | undefined, logPath: string, role: Generation["role"]) => {
+    if (file === undefined || !isWanted(file.path)) return;
     const known = files.get(fileKeyOf(file.stats));
     if (known !== undefined && (known.role !== "candidate" || role === "candidate")) return;
     const folder = dirname(realPathOf(file.path) ?? file.path);

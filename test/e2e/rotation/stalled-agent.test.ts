@@ -978,6 +978,19 @@ suite("a catch-all entry", () => {
         assert.deepEqual([agent.lines().at(-1), agent.losses()], ["last", []]);
       });
 
+  test("does not fail --once for an archive whose lines the log's entry has shipped", async (t) => {
+    const agent = await start(t, {
+      entries,
+      before: `mkdir log; ${write(0)}`,
+      stopGoal: () => ({ kind: "once" }) as StopGoal,
+    });
+    await agent.runWhileStopped(`mv log/pay.log log/pay.log.1; gzip log/pay.log.1; ${write(1)}`);
+    assert.deepEqual(
+      [agent.lines(), agent.warnings().filter(({ code }) => code === "archive-not-shipped")],
+      [["0", "1"], []],
+    );
+  });
+
   test("leaves the late lines of a rotated file to the log's entry", async (t) => {
     const entries = [{ path: "log/pay.log", exclude: ["debug"] }, { path: "log/*" }];
     const agent = await start(t, { entries, before: "mkdir log; echo 0 > log/pay.log" });

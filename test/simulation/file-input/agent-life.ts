@@ -101,7 +101,7 @@ export class AgentLife {
 
   /** Undefined while no tail task runs. */
   get source(): TailSource | undefined {
-    return this.#parts.platform.task?.source;
+    return [...this.#parts.platform.tasks.values()].at(-1)?.source;
   }
 
   /** Whether the tail task has finished a poll. */
@@ -136,11 +136,12 @@ export class AgentLife {
   }
 
   async #tick(): Promise<void> {
-    const { task, watcher } = this.#parts.platform;
+    const { tasks, watcher } = this.#parts.platform;
     watcher?.files.watchAgain();
-    if (task === undefined) await this.rest();
-    // If the data disk is dead, the poll never finishes.
-    else await this.finish(Promise.all([task.tick(), this.#pollDuringScan(task.source)]));
+    if (tasks.size === 0) await this.rest();
+    // A catch-all entry polls first, and so sees each new file before the log's own entry. If the data disk is dead, a poll never finishes.
+    for (const task of [...tasks.values()].reverse())
+      await this.finish(Promise.all([task.tick(), this.#pollDuringScan(task.source)]));
     // A shipment may decompress an archive in the thread pool.
     while (this.#parts.platform.scans.running > 0 && !this.disk.isDead) await nextTurn();
     if (!this.disk.isDead) await this.finish(this.runtime.registry.buffer.pass());

@@ -217,7 +217,10 @@ export abstract class Agents {
   protected abstract launch(): Promise<AgentLife>;
 
   protected async addEntry(entry: ModelEntry): Promise<void> {
-    await this.current?.apply([configOf(entry, this.options.history.settings.delivery)], this.#sender);
+    const { settings, world } = this.options.history;
+    const paths = settings.firstEntry === undefined ? [] : [world.path(settings.firstEntry)];
+    const entries = [...paths, entry.path].map((path) => configOf({ ...entry, path }, settings.delivery));
+    await this.current?.apply(entries, this.#sender);
   }
 
   protected kill(life: AgentLife): Promise<void> {

@@ -46,7 +46,8 @@ export class ModelPlatform implements Platform {
   /** The errors of work that nobody awaits, and those that the agent only logs. */
   readonly failures: unknown[] = [];
   readonly watcher: Watcher | undefined;
-  task: TailTask | undefined;
+  /** By entry, in the order of their start. */
+  readonly tasks = new Map<string, TailTask>();
   readonly #options: PlatformOptions;
 
   constructor(options: PlatformOptions) {
@@ -97,14 +98,14 @@ export class ModelPlatform implements Platform {
       ...(this.watcher && { watcher: this.watcher }),
       add: (task) => {
         assert.ok(task instanceof TailTask);
-        this.task = task;
+        this.tasks.set(task.entry.path, task);
         this.#noteFailuresOf(task);
         this.#options.onTask?.(task);
         if (this.watcher !== undefined) task.startWatching();
       },
       remove: (task) => {
         this.#options.inotify?.taskEnded();
-        if (task === this.task) this.task = undefined;
+        for (const [path, one] of this.tasks) if (one === task) this.tasks.delete(path);
       },
       requestTick: () => undefined,
     };

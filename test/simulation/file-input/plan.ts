@@ -124,6 +124,23 @@ export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]
   return withinSupportedConditions(scenarioOf(seed, delivery));
 }
 
+/** An ordinary, supported scenario in which `a.log` has its own entry, and a catch-all entry matches its rotated files. */
+export function catchAllScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  for (let next = seed; ; next = rng.below(VARIANT_SEED_OFFSET)) {
+    const scenario = withinSupportedConditions(ordinaryScenarioOf(next, delivery));
+    const { glob = "", naming } = scenario;
+    if (!["*.log*", "*.log", "a.log"].includes(glob) || naming === "random") continue;
+    const inotify = seed % 2 === 1 && { inotify: {} };
+    return {
+      ...scenario,
+      ...inotify,
+      glob: naming === "subfolder" ? "**/*.log*" : "*.log*",
+      firstEntry: "a.log",
+    };
+  }
+}
+
 /** The supported scenario of a seed with inotify, and with a few short-lived logs that only its events reveal. */
 export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = scenarioOf(seed, delivery);

@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import {
+  catchAllScenarioOf,
   idleScenarioOf,
   ordinaryScenarioOf,
   scenarioOf,
@@ -42,6 +43,8 @@ const { values } = parseArgs({
     watched: { type: "boolean", default: false },
     /** Supported histories in which a script writes each copy of a log over the last one. */
     scripted: { type: "boolean", default: false },
+    /** Ordinary histories in which a catch-all entry matches the rotated files of another entry's log. */
+    "catch-all": { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -60,9 +63,9 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (["watched", "scripted", "idle", "unreadable", "ordinary", "supported"] as const).find(
-  (name) => values[name],
-);
+const variant = (
+  ["watched", "catch-all", "scripted", "idle", "unreadable", "ordinary", "supported"] as const
+).find((name) => values[name]);
 const totalPath =
   values.total ??
   `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
@@ -70,6 +73,7 @@ const totalPath =
 const generate = variant
   ? {
       watched: watchedScenarioOf,
+      "catch-all": catchAllScenarioOf,
       scripted: scriptedScenarioOf,
       idle: idleScenarioOf,
       ordinary: ordinaryScenarioOf,

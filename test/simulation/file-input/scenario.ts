@@ -5,9 +5,11 @@ export interface Scenario extends Partial<Settings> {
 
 export interface Settings {
   readonly delivery: "at-least-once" | "exactly-once";
-  /** `path` and `from` of the one entry. */
+  /** `path` and `from` of the entry. */
   readonly glob: string;
   readonly from: "beginning" | "end";
+  /** An earlier entry with the same options has this log, so the other one is a catch-all. Together they owe the same. */
+  readonly firstEntry?: string;
   /** The entry has `archives`. No seed sets it. */
   readonly archives?: true | undefined;
   /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */

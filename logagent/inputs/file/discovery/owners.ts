@@ -1,7 +1,11 @@
 import { dirname, resolve } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
-import { possibleFormerPaths, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  activePathsAbove,
+  possibleFormerPaths,
+  unambiguousActivePaths,
+} from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
@@ -230,9 +234,10 @@ export class PathOwners {
   /** The logs that an entry's file may be a rotated file of. `app-2.log` counts only if the entry is a catch-all, which matches `app.log` too. */
   formerLogsOf(entry: string, path: string): readonly string[] {
     const certain = unambiguousActivePaths(path);
-    return possibleFormerPaths(path).filter(
+    const beside = possibleFormerPaths(path).filter(
       (log) => certain.includes(log) || this.matchesAnyAlias(entry, log),
     );
+    return [...beside, ...activePathsAbove(path)];
   }
 
   /** The earlier entries of any sink whose log an entry's file may be: before a rotation, or once a link is switched. */

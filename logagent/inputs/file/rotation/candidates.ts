@@ -71,7 +71,7 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import { originOfForeignArchive, originOfForeignCopy } from "./other-entries.ts";
+import { foreignOriginOf, isOwedByEarlierEntry } from "./other-entries.ts";
 import { COPY_TAKES_MS, COPY_WAIT_MS, copiedAtMs, isReplaced, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
@@ -182,27 +182,29 @@ export class CandidateSearch {
     this.#checkRace(facts, unknown);
   }
 
-  /** Call this after all other searches have explained this entry's own copies. */
+  /** Call this after all other searches have explained this entry's own files. */
   findForeignCopies(): void {
     for (const { checkpoint, place, logPath, key } of this.findings.scanResults.values()) {
       if (checkpoint !== undefined || place.kind !== "live" || isArchive(place) || this.#explained.has(key))
         continue;
-      const origin = originOfForeignCopy(place, this.context);
-      if (origin !== undefined)
-        this.add({ path: place.path, stats: place.stats, logPath, origin, classification: undefined });
+      const origin = foreignOriginOf(place, NEW, this.context);
+      if (origin !== NEW) this.add({ ...place, logPath, origin, classification: undefined });
     }
   }
 
   add(found: Candidate): void {
+    const own = found.origin;
     const foreign =
-      found.origin.kind === "new" && found.classification !== undefined && isArchive(found)
-        ? originOfForeignArchive(found, found.origin.head, this.context)
-        : undefined;
-    const candidate =
-      foreign === undefined ? found : { ...found, origin: foreign, classification: undefined };
+      own.kind === "new" && found.classification !== undefined
+        ? foreignOriginOf(found, own, this.context)
+        : own;
+    const candidate = foreign === own ? found : { ...found, origin: foreign, classification: undefined };
     const { origin, classification, logPath, path, stats } = candidate;
     if (origin.kind !== "copy" && isSystemBinary(path, this.context.openLimits)) return;
-    if (origin.kind === "changing") this.findings.racedPaths.add(logPath);
+    // The last run must not end while a file waits, and it waits only for paths that the search is unsure of.
+    const holdsStop =
+      origin.kind === "duplicate" && origin.mayBeOwnLog && isLastRun(this.context.deps.stopGoal?.());
+    if (origin.kind === "changing" || holdsStop) this.findings.racedPaths.add(logPath);
     const isRotated = classification?.kind === "rotated";
     const isUntraceable = isRotated && mayReuseInode(path, stats);
     if (origin.kind !== "new" || (isRotated && !isUntraceable)) this.#explained.add(fileKeyOf(stats));
@@ -515,9 +517,11 @@ export class CandidateSearch {
   #wasRotatedDuringScan({ path, active }: PathFacts): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return active !== undefined;
-    return active === undefined
-      ? !this.findings.scanResults.has(fileKeyOf(now))
-      : active.key !== fileKeyOf(now);
+    if (active !== undefined) return active.key !== fileKeyOf(now);
+    return (
+      !this.findings.scanResults.has(fileKeyOf(now)) &&
+      !isOwedByEarlierEntry({ path, stats: now }, this.context)
+    );
   }
 
   /** Compares the path's active, open and unshipped files with their checkpoints, which may not know of a truncation yet. */

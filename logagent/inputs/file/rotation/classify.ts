@@ -2,6 +2,7 @@
 // not a rotated `redis.log`.
 
 import {
+  ARCHIVE_FOLDER,
   compareSuffixes,
   isDate,
   isNumberAndDate,
@@ -15,9 +16,6 @@ import { type FileStamp, wasRenamed } from "../../../files/times.ts";
 
 /** Two events this close may belong to one rotation, because a service may open its next log late. */
 const ROTATION_TAKES_NS = 10_000_000_000n;
-/** The usual names of a directory for rotated files. Any other subdirectory may belong to another program. */
-export const ARCHIVE_FOLDER =
-  /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 
 export interface PlacedName extends RotatedName {
   /** The name of the file's directory, if that is a direct subdirectory of the log's. */

@@ -169,7 +169,7 @@ export class DirectoryView {
       // Another directory may have its own log of this name.
       const isOfOther = ({ original }: RotatedName) =>
         folder !== dirname(log) &&
-        (all.has(original) || all.has(basename(log)) || this.#context.isForeign(join(folder, original)));
+        (all.has(original) || all.has(basename(log)) || this.#isOtherLog(join(folder, original), log));
       found.push(
         keys
           .flatMap((key) => byLog.get(key) ?? [])
@@ -177,6 +177,13 @@ export class DirectoryView {
       );
     }
     return found.flat();
+  }
+
+  /** Whether a path without a file may be another entry's log. A catch-all entry matches every path, and so proves nothing. */
+  #isOtherLog(path: string, log: string): boolean {
+    const { owners } = this.#context.deps;
+    const owner = owners.known(owners.ownerOf(path) ?? "");
+    return this.#context.isForeign(path) && (owner === undefined || !owners.matchesAnyAlias(owner, log));
   }
 }
 

@@ -5,12 +5,13 @@ import { basename, dirname } from "node:path";
 import { unambiguousActiveNames, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { beginsWithHash, contentOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
-import { createdNs, hasMtimeOf, msOf, type NamedFile } from "../../../files/times.ts";
+import { createdNs, hasMtimeOf, isArchive, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import { acknowledgedPart, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
+import { hasStem } from "./declared-files.ts";
 import { CHANGING, DUPLICATE, isCopyOfActive, type Origin, TRUNCATION_FOLLOWS_MS } from "./origins.ts";
 import { COPY_TAKES_MS, COPY_WAIT_MS } from "./quick-search.ts";
 
@@ -31,76 +32,84 @@ export function isOwedByEarlierEntry(
   if (isDone(checkpoint) && !unambiguousActiveNames(basename(path)).includes(basename(checkpoint.path)))
     return false;
   const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
-  if (!folders.includes(dirname(path))) return false;
+  // That entry searches these directories and their subdirectories.
+  if (!folders.includes(dirname(path)) && !folders.includes(dirname(dirname(path)))) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
     owners.matchesAnyAlias(patterns.path, checkpoint.path)
   );
 }
 
-/** For an archive that holds no stream of this entry. `head` is the start of its content. Undefined: it holds no other entry's either. */
-export function originOfForeignArchive(
-  archive: NamedFile,
-  head: Buffer,
+/** For a file that holds no stream of this entry. Returns `own` unless the file holds another entry's stream, or waits because it may. */
+export function foreignOriginOf(
+  file: NamedFile,
+  own: Origin & { readonly kind: "new" },
   context: SourceContext,
-): Origin | undefined {
-  const { stats } = archive;
-  const streams = foreignStreamsOf(archive, context);
-  const alike = streams.filter(({ fingerprint }) => beginsWithHash(head, fingerprint));
-  const isClaimed =
-    streams.some(({ archiveKey }) => archiveKey === stableKeyOf(stats)) ||
-    alike.some((one) => isDone(one) && one.seen > 0 && hasMtimeOf(stats, one));
-  if (isClaimed) return DUPLICATE;
-  return alike.length > 0 && mayWait(msOf(stats.ctimeNs), COPY_WAIT_MS, context) ? CHANGING : undefined;
-}
-
-/** For a matching plain file without a checkpoint. Undefined: it need not wait. */
-export function originOfForeignCopy(file: NamedFile, context: SourceContext): Origin | undefined {
+): Origin {
   const { path, stats } = file;
   const streams = foreignStreamsOf(file, context);
-  if (streams.length === 0) return undefined;
-  const createdMs = msOf(createdNs(stats));
-  // `cp` may have just begun. But an empty `app-2.log` is more likely a new log, which may be gone soon.
-  if (stats.size === 0n)
-    return unambiguousActivePaths(path).length > 0 && mayWait(createdMs, TRUNCATION_FOLLOWS_MS, context)
+  if (streams.length === 0) return own;
+  const { clock, stopGoal } = context.deps;
+  const isWithin = (sinceMs: number, ms: number) => Math.abs(clock.wallMs() - sinceMs) < ms;
+  const changedAtMs = msOf(isArchive(file) ? stats.ctimeNs : createdNs(stats));
+  // After a start, the other entry has yet to search, however old the file is.
+  const waits = (ms: number) =>
+    isWithin(changedAtMs, ms) || isWithin(context.startedAtMs, Math.min(ms, COPY_WAIT_MS));
+  // If no later run will ship the file, duplicates are better than a long wait for an entry that may not need it.
+  const doubtMs = (ms: number) => (isLastRun(stopGoal?.()) ? TRUNCATION_FOLLOWS_MS : ms);
+  const needsCopy = (stream: Checkpoint) => !isDone(stream) && !hasBytesOf(stream, stream.path, context);
+
+  if (isArchive(file)) {
+    const alike = streams.filter(({ fingerprint }) => beginsWithHash(own.head, fingerprint));
+    const isClaimed =
+      streams.some(({ archiveKey }) => archiveKey === stableKeyOf(stats)) ||
+      alike.some((one) => isDone(one) && one.seen > 0 && hasMtimeOf(stats, one));
+    if (isClaimed) return DUPLICATE;
+    return alike.length > 0 && waits(alike.some(needsCopy) ? COPY_WAIT_MS : doubtMs(COPY_WAIT_MS))
       ? CHANGING
-      : undefined;
-  if (!mayWait(createdMs, stats.size > REPEAT_BYTES_MAX ? COPY_TAKES_MS : COPY_WAIT_MS, context))
-    return undefined;
-  if (!streams.some((stream) => mayBeCopyOf(stream, file, context))) return undefined;
-  // A stop waits only for a file that is changing.
-  return isLastRun(context.deps.stopGoal?.()) ? CHANGING : MAY_BE_COPY;
+      : own;
+  }
+  if (stats.size === 0n) {
+    // `cp` may have just begun. But an empty `app-2.log` is more likely a new log, which may be gone soon.
+    const mayBeFilled = unambiguousActivePaths(path).length > 0 && !wasRenamed(stats);
+    return mayBeFilled && isWithin(changedAtMs, TRUNCATION_FOLLOWS_MS) ? CHANGING : own;
+  }
+  const waitMs = stats.size > REPEAT_BYTES_MAX ? COPY_TAKES_MS : COPY_WAIT_MS;
+  if (!waits(waitMs)) return own;
+  // The log comes first, because its truncation may fall between the two tests.
+  const isLikeLog = new Set(streams.map((one) => one.path))
+    .values()
+    .some((log) => isCopyOf(log, file, context));
+  const left = streams.filter((one) => one.truncatedBy !== undefined || needsCopy(one));
+  const inFile = left.filter((one) => one.fingerprint.length > 0 && hasBytesOf(one, file, context));
+  const isInDoubt = (isLikeLog || inFile.length > 0) && waits(doubtMs(waitMs));
+  return isInDoubt || inFile.some((one) => !isDone(one)) ? MAY_BE_COPY : own;
 }
 
-/** Whether the file equals the start of the stream's log, or has the stream's known bytes that the log has lost. */
-function mayBeCopyOf(stream: Checkpoint, file: NamedFile, context: SourceContext): boolean {
-  const { path } = stream;
-  const stats = statOf(path);
-  if (stats === undefined || stableKeyOf(stats) !== stableKeyOf(stream)) return false;
-  // In this order, because the truncation may fall between the two tests.
-  if (isCopyOfActive(file, { path, stats }, context)) return true;
-  const hasStream = (one: NamedFile | string) =>
-    context.peek(one, ({ fd, stats }) =>
-      continues(acknowledgedPart(stream), contentOf(fd, Number(stats.size))),
-    );
-  const isTruncated = stream.truncatedBy !== undefined || hasStream(path) === false;
-  return isTruncated && stream.fingerprint.length > 0 && hasStream(file) === true;
-}
-
-/** The streams that the sink's other entries have of the logs that a file may be named after. */
+/** The streams that the sink's other entries have of the logs that a file may be a rotated file of. */
 export function foreignStreamsOf({ path }: NamedFile, { entry, deps }: SourceContext): readonly Checkpoint[] {
   const { owners, checkpoints } = deps;
   if (owners.entryCount < 2) return [];
-  return owners
+  const isOther = (other: string) => other !== entry.path && owners.known(other) !== undefined;
+  const byName = owners
     .formerLogsOf(entry.path, path)
     .flatMap((log) => owners.aliases.of(log))
-    .flatMap((log) => [...checkpoints.ofPath(log)])
-    .filter((one) => one.entry !== entry.path && owners.known(one.entry) !== undefined);
+    .flatMap((log) => [...checkpoints.ofPath(log)]);
+  const declared = owners
+    .rotatingTo(path)
+    .filter(isOther)
+    .flatMap((other) =>
+      [...checkpoints.ofEntry(other)].filter((one) => other === one.path || hasStem(path, one.path)),
+    );
+  return [...byName.filter((one) => isOther(one.entry)), ...declared];
 }
 
-/** After a start, the other entry has yet to search, however old the file is. If no later run will ship it, duplicates are better. */
-function mayWait(changedAtMs: number, waitMs: number, { deps, startedAtMs }: SourceContext): boolean {
-  const limitMs = isLastRun(deps.stopGoal?.()) ? TRUNCATION_FOLLOWS_MS : waitMs;
-  const isWithin = (sinceMs: number, ms: number) => Math.abs(deps.clock.wallMs() - sinceMs) < ms;
-  return isWithin(changedAtMs, limitMs) || isWithin(startedAtMs, Math.min(limitMs, COPY_WAIT_MS));
+function isCopyOf(log: string, file: NamedFile, context: SourceContext): boolean {
+  const stats = statOf(log);
+  return stats !== undefined && isCopyOfActive(file, { path: log, stats }, context);
+}
+
+function hasBytesOf(stream: Checkpoint, file: NamedFile | string, context: SourceContext): boolean {
+  const known = acknowledgedPart(stream);
+  return context.peek(file, ({ fd, stats }) => continues(known, contentOf(fd, Number(stats.size)))) === true;
 }

@@ -123,8 +123,14 @@ function checkpointsOf({ stats }: NamedFile, { checkpoints }: PathFacts): readon
 }
 
 /** The log's rotated files, without those that may be logs of their own. */
-async function rotatedFiles({ view, findings }: CandidateSearch, facts: PathFacts): Promise<NamedFile[]> {
+async function rotatedFiles(
+  { view, findings, context }: CandidateSearch,
+  facts: PathFacts,
+): Promise<NamedFile[]> {
+  const isOfOtherEntry = ({ entry }: Checkpoint) =>
+    entry !== context.entry.path && context.deps.owners.known(entry) !== undefined;
   const mayBeOwnLog = (match: NameMatch) => {
+    if (context.deps.registry.checkpointsOf(match.identity).some(isOfOtherEntry)) return true;
     const result = findings.scanResults.get(fileKeyOf(match.identity));
     if (result !== undefined) return result.place.kind === "live" || result.logPath !== facts.path;
     // A script gives each dated copy a new name, but a library appends to its dated log all day.

@@ -4,7 +4,11 @@
 import type { BigIntStats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  ARCHIVE_FOLDER,
+  isCompressedName,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import { foldersToSearch, hasChangedSince } from "../../../files/directory-cache.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
@@ -17,7 +21,7 @@ import {
 } from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
-import { ARCHIVE_FOLDER, mayBeUnrelated } from "./classify.ts";
+import { mayBeUnrelated } from "./classify.ts";
 import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import type { SearchOptions } from "./findings.ts";
 

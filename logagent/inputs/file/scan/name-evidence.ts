@@ -14,6 +14,7 @@ import type { BigIntStats } from "node:fs";
 import { basename, dirname } from "node:path";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
+  activePathsAbove,
   isCompressedName,
   unambiguousActiveNames,
   unambiguousActivePaths,
@@ -142,7 +143,7 @@ export class NameEvidence {
     // A glob that matches a rotated name may ship the file as a log of its own.
     const matched = [...scanResults.values()].flatMap(({ place, checkpoint }) =>
       place.kind === "live" && checkpoint === undefined
-        ? unambiguousActivePaths(place.path).map((logPath) => ({ ...place, logPath }))
+        ? activePathsOf(place.path).map((logPath) => ({ ...place, logPath }))
         : [],
     );
     const found = [...candidates.filter(isNewRotated), ...matched];
@@ -391,7 +392,7 @@ export class NameEvidence {
       (this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined));
     // A new config may have given the path to an entry that never got the events.
     const isSelected = !this.#context.isForeign(logPath) || this.#newOwnerOf(logPath) !== undefined;
-    return isSelected && !unambiguousActivePaths(logPath).some(isLog);
+    return isSelected && !activePathsOf(logPath).some(isLog);
   }
 
   #newOwnerOf(path: string): string | undefined {
@@ -417,6 +418,10 @@ function exampleOf(pattern: string, letter: string): string {
   return pattern.replace(/\[([^\]])[^\]]*\]|\?|\*+/g, (wild, first = letter) =>
     wild.startsWith("*") ? letter + letter : first,
   );
+}
+
+function activePathsOf(rotated: string): readonly string[] {
+  return [...unambiguousActivePaths(rotated), ...activePathsAbove(rotated)];
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {

@@ -20,6 +20,7 @@ import {
   type NamedFile,
 } from "../../../files/times.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { foreignStreamsOf } from "../rotation/other-entries.ts";
 import type { SourceContext } from "../task/context.ts";
 
 const ABOUT_SKIPPED = "skipped archive ";
@@ -114,7 +115,10 @@ export function hasStream({ stats }: NamedFile, { entry, deps }: SourceContext):
 }
 
 /** Whether it is named after a log of an earlier run, or is so old that the checkpoint of such a log may have been removed. */
-function mayBeShipped({ path, stats }: NamedFile, { lastRunMs, deps }: SourceContext): boolean {
+function mayBeShipped(file: NamedFile, context: SourceContext): boolean {
+  const { path, stats } = file;
+  const { lastRunMs, startedAtMs, deps } = context;
+  if (foreignStreamsOf(file, context).some(({ foundAtMs = 0 }) => foundAtMs < startedAtMs)) return true;
   if (lastRunMs === undefined) return false;
   if (msOf(createdNs(stats)) < lastRunMs - KERNEL_TICK_MS) return true;
   const logs = [uncompressedPath(path), ...unambiguousActivePaths(path)];

@@ -1,0 +1,111 @@
+// `a.log` has its own entry, and a later one matches its rotated files too.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seedCount } from "../../support/seed-count.ts";
+import { catchAllScenarioOf } from "./plan.ts";
+import type { Scenario } from "./scenario.ts";
+import {
+  append,
+  assertHolds,
+  copytruncate,
+  knownFault,
+  poll,
+  rotate,
+  shipped,
+  stop,
+} from "./scenario-test.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const SEEDS = seedCount({ ci: 20, all: 50 });
+const CATCH_ALL = { firstEntry: "a.log", glob: "*.log*", barriers: "periodic" } as const;
+const OLDDIR = { naming: "subfolder", glob: "**/*.log*" } as const;
+/** The catch-all ships `a.log.1` as a log of its own. */
+const withOldFile = [append, rotate, append, poll];
+const compress = { op: "compress" } as const;
+
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  "a copytruncate on a host with older rotated files": { ops: [...withOldFile, copytruncate] },
+  "a copytruncate that a rename follows": { ops: [append, poll, copytruncate, rotate] },
+  "a copytruncate into a subdirectory": { ...OLDDIR, ops: [...shipped, append, copytruncate] },
+  "a backlog that is renamed into a subdirectory while no agent runs": {
+    ...OLDDIR,
+    ops: [append, poll, stop, rotate, append],
+  },
+  "a rotated file at the path of one that is gone": { ops: [append, rotate, poll, { op: "shred" }, rotate] },
+  "a late write to an older rotated file": {
+    ops: [append, rotate, poll, { op: "append to rotated" }, append],
+  },
+  "withheld lines in an archive": {
+    format: "text",
+    rules: { oneIn: 2 },
+    ops: [{ ...append, lines: 3 }, poll, rotate, compress],
+  },
+  "the catch-all's own log that is renamed into a subdirectory before the first scan": {
+    ...OLDDIR,
+    ops: [
+      { ...append, log: "b.log" },
+      { ...rotate, log: "b.log" },
+    ],
+  },
+  "--once after a copytruncate": { ending: "once", ops: [...withOldFile, stop, append, copytruncate] },
+  "a final stop while a copy waits": {
+    ending: "final",
+    ops: [
+      append,
+      poll,
+      { ...rotate, repeat: true },
+      append,
+      { op: "poll", during: [{ ...copytruncate, gap: true }] },
+    ],
+  },
+};
+
+for (const [name, scenario] of Object.entries(SCENARIOS))
+  for (const mode of [{}, { inotify: {} }])
+    test(`${name}, ${"inotify" in mode ? "watched" : "polled"}`, () =>
+      assertHolds({ ...CATCH_ALL, ...mode, ...scenario, delivery: "at-least-once" }));
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  test(`${SEEDS} seeds pass, ${delivery} [slow]`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await simulate(catchAllScenarioOf(seed, delivery));
+      if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+    }
+  });
+
+knownFault(
+  "not yet true: a replay finds a copy that no poll has seen",
+  "a withheld line is replayed while its file exists",
+  "The catch-all lists the copy as a log of its own. The replay fails and names the file.",
+  {
+    ...CATCH_ALL,
+    format: "json",
+    rules: { oneIn: 5 },
+    inotify: {},
+    ops: [append, poll, { op: "ack all" }, copytruncate, { op: "replay withheld" }],
+  },
+);
+
+knownFault(
+  "not yet true: the watermark waits for a log that is rotated between the first scans of the two entries",
+  "the watermark passes only lines that are accounted for",
+  "Each entry leaves the file to the other, until the catch-all's next scan ships it.",
+  {
+    ...CATCH_ALL,
+    glob: "**/*.log*",
+    hasImage: true,
+    barriers: "urgent",
+    ops: [
+      { op: "poll", afterCalls: 7, during: [rotate, { ...append, lines: 3, width: 0.54 }] },
+      { op: "ack" },
+    ],
+  },
+);
+
+knownFault(
+  "not yet true: an unopened log that is renamed into an unwatched subdirectory is no possible loss",
+  "a possible loss is reported only if one was possible",
+  "Its entry leaves the file to the catch-all, which ships it.",
+  { ...CATCH_ALL, ...OLDDIR, inotify: {}, ops: [{ op: "create" }, rotate] },
+);
