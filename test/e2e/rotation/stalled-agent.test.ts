@@ -991,6 +991,27 @@ suite("a catch-all entry", () => {
     );
   });
 
+  test("fails --once for an unshipped archive that is only named like the other entry's log", async (t) => {
+    const agent = await start(t, {
+      entries,
+      before: `mkdir log; ${write(0)}`,
+      stopGoal: () => ({ kind: "once" }) as StopGoal,
+    });
+    await agent.runWhileStopped(
+      "echo other | gzip > log/pay-2.log.gz; touch -d '1 hour ago' log/pay-2.log.gz",
+    );
+    assert.ok(agent.warnings().some(({ code }) => code === "archive-not-shipped"));
+  });
+
+  test("ships the late lines of a finished file that is moved where its entry does not search", async (t) => {
+    const entries = [{ path: "log/pay.log" }, { path: "log/**/*" }];
+    const before = "mkdir log; (cd log; mkdir $(seq -f d%g 120) z99); echo 0 > log/pay.log";
+    const agent = await start(t, { entries, before });
+    await agent.run("mv log/pay.log log/pay.log.1; echo 1 > log/pay.log", { polls: 90 });
+    await agent.runWhileStopped("mv log/pay.log.1 log/z99; echo 2 >> log/z99/pay.log.1");
+    assert.deepEqual(agent.lines(), ["0", "1", "2"]);
+  });
+
   test("leaves the late lines of a rotated file to the log's entry", async (t) => {
     const entries = [{ path: "log/pay.log", exclude: ["debug"] }, { path: "log/*" }];
     const agent = await start(t, { entries, before: "mkdir log; echo 0 > log/pay.log" });

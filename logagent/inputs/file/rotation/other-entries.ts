@@ -32,8 +32,9 @@ export function isOwedByEarlierEntry(
   if (isDone(checkpoint) && !unambiguousActiveNames(basename(path)).includes(basename(checkpoint.path)))
     return false;
   const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
-  // That entry searches these directories and their subdirectories.
-  if (!folders.includes(dirname(path)) && !folders.includes(dirname(dirname(path)))) return false;
+  // That entry searches only some subdirectories, but gives up an unfinished file that it does not find.
+  const mayBeFound = !isDone(checkpoint) && folders.includes(dirname(dirname(path)));
+  if (!folders.includes(dirname(path)) && !mayBeFound) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
     owners.matchesAnyAlias(patterns.path, checkpoint.path)

@@ -1,4 +1,4 @@
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import {
   changingPartOf,
   isCompressedName,
@@ -118,9 +118,14 @@ export function hasStream({ stats }: NamedFile, { entry, deps }: SourceContext):
 function mayBeShipped(file: NamedFile, context: SourceContext): boolean {
   const { path, stats } = file;
   const { lastRunMs, startedAtMs, deps } = context;
-  if (foreignStreamsOf(file, context).some(({ foundAtMs = 0 }) => foundAtMs < startedAtMs)) return true;
+  const logs = [uncompressedPath(path), ...unambiguousActivePaths(path)];
+  const isOfEarlierRun = (one: Checkpoint) =>
+    (one.foundAtMs ?? 0) < startedAtMs &&
+    (logs.some((log) => basename(log) === basename(one.path)) ||
+      one.archiveKey === stableKeyOf(stats) ||
+      hasMtimeOf(stats, one));
+  if (foreignStreamsOf(file, context).some(isOfEarlierRun)) return true;
   if (lastRunMs === undefined) return false;
   if (msOf(createdNs(stats)) < lastRunMs - KERNEL_TICK_MS) return true;
-  const logs = [uncompressedPath(path), ...unambiguousActivePaths(path)];
   return logs.some((log) => [...deps.checkpoints.ofPath(log)].length > 0);
 }
