@@ -162,6 +162,17 @@ export function activePathsAbove(path: string): readonly string[] {
   return ARCHIVE_FOLDER.test(folder) ? unambiguousActiveNames(name).map((log) => parent + log) : [];
 }
 
+/** The paths that a file certainly had before rotation, in its directory or the one above. */
+export function activePathsOf(path: string): readonly string[] {
+  return [...unambiguousActivePaths(path), ...activePathsAbove(path)];
+}
+
+/** The paths that a file may have had at earlier rotations: `app.log.0` and `app.log.1` for `app.log.2`. */
+export function withLowerCounters(path: string): readonly string[] {
+  const [, start, counter = 0, extension] = /^(.*\.)(\d\d?)((?:\.[a-z]+)?)$/.exec(path) ?? [];
+  return Array.from({ length: Number(counter) }, (_, lower) => `${start}${lower}${extension}`);
+}
+
 /** The lookup keys for the rotated files of the log at `path`. A key matches a name's `original` or `wildcard`. */
 export function keysOfLog(path: string): readonly string[] {
   const name = nameOf(path);

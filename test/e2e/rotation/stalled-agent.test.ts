@@ -939,6 +939,26 @@ suite("a catch-all entry", () => {
         assert.deepEqual([agent.lines().toSorted(), agent.losses()], [[..."0123456"], []]);
       });
 
+  for (const options of ["copytruncate", "create", "create compress", "'olddir old'", "nocreate"])
+    test(`leaves the files that ${options} has rotated unseen to the log's entry and its filter`, async (t) => {
+      const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' ${options} '}' > config`;
+      const agent = await start(t, {
+        entries: [{ path: "log/pay.log", exclude: ["debug"] }, { path: "log/**/*" }],
+        before: `mkdir -p log/old; ${config}; echo 0 > log/pay.log`,
+      });
+      const day = (line: number) => `${logrotate}; sleep 0.03; printf 'debug\\n${line}\\n' >> log/pay.log`;
+      await agent.runWhileStopped([":", day(1), day(2), day(3)].join("; sleep 0.03; "));
+      assert.deepEqual([agent.lines(), agent.losses()], [[..."0123"], []]);
+    });
+
+  test("ships a dated log of its own that appears during a rotation of the earlier entry's log", async (t) => {
+    const agent = await start(t, { entries, before: `mkdir log; ${write(0)}` });
+    const other = "echo own > log/pay-20270101.log";
+    await agent.runWhileStopped(`sleep 0.03; mv log/pay.log log/pay.log.1; ${other}; ${write(1)}`);
+    const alarms = agent.warnings().filter(({ code }) => code === "possibly-rotated-file");
+    assert.deepEqual([agent.lines().toSorted(), agent.losses(), alarms], [["0", "1", "own"], [], []]);
+  });
+
   for (const name of ["pay.log.1", "pay.1.log", "pay-20270101.log"])
     for (const sinks of [undefined, ["other"]])
       test(`ships an old ${name} with the redaction of its log, which goes to ${sinks ?? "this"} sink`, async (t) => {

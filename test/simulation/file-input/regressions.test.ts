@@ -1320,3 +1320,20 @@ suite("rotation has deleted a file that no poll saw", () => {
       }
     });
 });
+
+test("the first line of an empty rotated file is shipped from its archive", () =>
+  assertHolds({
+    barriers: "periodic",
+    inotify: {},
+    ops: [
+      { op: "create" },
+      rotate,
+      append,
+      poll,
+      poll,
+      poll,
+      poll,
+      { op: "append to rotated" },
+      { op: "compress" },
+    ],
+  }));

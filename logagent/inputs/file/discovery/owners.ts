@@ -3,6 +3,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
 import {
   activePathsAbove,
+  activePathsOf,
   possibleFormerPaths,
   unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -238,6 +239,14 @@ export class PathOwners {
       (log) => certain.includes(log) || this.matchesAnyAlias(entry, log),
     );
     return [...beside, ...activePathsAbove(path)];
+  }
+
+  /** If a catch-all entry owns a rotated name: the logs that it is named after, and that other entries of this sink ship. */
+  logsBehindCatchAll(path: string): readonly string[] {
+    const catchAll = this.entryCount < 2 ? undefined : this.known(this.ownerOf(path) ?? EXCLUDED);
+    if (catchAll === undefined) return [];
+    const isOfOther = (log: string) => this.selects(log) && this.ownerOf(log) !== catchAll;
+    return activePathsOf(path).filter((log) => isOfOther(log) && this.matchesAnyAlias(catchAll, log));
   }
 
   /** The earlier entries of any sink whose log an entry's file may be: before a rotation, or once a link is switched. */

@@ -153,13 +153,18 @@ export class CandidateSearch {
     const { truncated, unreadable = [] } = compareKnown();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
     const hasNewArchive =
-      unknown.some((file) => isArchive(file) && (isInWindow(file) || this.#mayHaveLateWrites(file, facts))) ||
-      facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
+      unknown.some(
+        (file) => isArchive(file) && (isInWindow(file) || this.#lateWritesIn(file, facts).length > 0),
+      ) || facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {
       const orphans = emptyOrphans.concat(this.origins.emptyRotatedOrphan(logPath, file) ?? []);
-      const mayBeNew = this.#mayBeNew(file, orphans, isInWindow);
+      // No hash links an archive to a file that was empty.
+      const mayFollowEmpty =
+        isArchive(file) && this.#lateWritesIn(file, facts).some(({ seen }) => seen === 0);
+      const mayBeNew =
+        this.#mayShip(file, logPath) && (mayFollowEmpty || this.#mayBeNew(file, orphans, isInWindow));
       const found =
         truncated !== undefined
           ? CHANGING
@@ -175,8 +180,11 @@ export class CandidateSearch {
       else this.add({ ...file, logPath, origin, classification: undefined });
     }
     const classifications = fresh.length === 0 ? [] : this.#classify(fresh, facts, { known, beside });
-    for (const [at, file] of fresh.entries())
-      this.add({ ...file, logPath, classification: classifications[at] });
+    for (const [at, file] of fresh.entries()) {
+      // A catch-all entry ships an ambiguous file, so that needs no report.
+      const isLeft = classifications[at]?.kind !== "rotated" && this.context.isForeign(file.path);
+      this.add({ ...file, logPath, classification: isLeft ? undefined : classifications[at] });
+    }
     // `copytruncate` may have truncated the file since the first check.
     if (compareKnown().truncated !== undefined) this.findings.racedPaths.add(logPath);
     this.#checkRace(facts, unknown);
@@ -322,20 +330,25 @@ export class CandidateSearch {
     return !isDistinct(checkpoint) || this.context.startsWith(place, checkpoint.fingerprint) === false;
   }
 
-  /** Whether an archive may be that of a finished file which was written again and compressed before the agent looked. */
-  #mayHaveLateWrites({ stats }: NamedFile, { checkpoints }: PathFacts): boolean {
-    if (!keepsMtime(stats) || checkpoints.some((one) => hasMtimeOf(stats, one))) return false;
+  /** The finished files that may have been written again and compressed into this archive before the agent looked. */
+  #lateWritesIn({ stats }: NamedFile, { checkpoints }: PathFacts): readonly Checkpoint[] {
+    if (!keepsMtime(stats) || checkpoints.some((one) => hasMtimeOf(stats, one))) return [];
     const isGone = (one: Checkpoint) => this.places.get(one)?.kind === "gone" && one.archiveKey === undefined;
     // A search advances `seenAtMs` without reading the file.
     const isWrittenSince = ({ seenAtMs, writtenAtMs = seenAtMs }: Checkpoint) =>
       msOf(stats.mtimeNs) > Math.min(seenAtMs, writtenAtMs);
-    return checkpoints.some((one) => isDone(one) && isGone(one) && isWrittenSince(one));
+    return checkpoints.filter((one) => isDone(one) && isGone(one) && isWrittenSince(one));
+  }
+
+  /** A log's entry comes before a catch-all entry that matches the log's rotated names too. */
+  #mayShip({ path }: NamedFile, log: string): boolean {
+    const { context } = this;
+    return !context.isForeign(path) || context.deps.owners.logsBehindCatchAll(path).includes(log);
   }
 
   /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */
   #mayBeNew(file: NamedFile, emptyOrphans: readonly Checkpoint[], isInWindow: IsInWindow): boolean {
     const { context } = this;
-    if (context.isForeign(file.path)) return false;
     const mayBeOf = (orphan: Checkpoint) =>
       isCreatedSince(file, lastAtPathMs(orphan), context.deps.clock.wallMs()) ||
       hasMtimeOf(file.stats, orphan);

@@ -1,14 +1,21 @@
-// A catch-all entry also matches the rotated files of another entry's log. That entry resumes in a copy or an archive, and can't once the
-// file has a checkpoint of its own. Equal bytes are no proof, so the catch-all only waits, and ships a file that the other entry does not claim.
+// A catch-all entry also matches the rotated files of another entry's log. That entry resumes in copies and archives, and ships the files that
+// were rotated unseen, but not once a file has a checkpoint of its own. So the catch-all waits, and ships what the other entry does not claim.
 
 import { basename, dirname } from "node:path";
-import { unambiguousActiveNames, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  unambiguousActiveNames,
+  unambiguousActivePaths,
+  uncompressedPath,
+  withLowerCounters,
+} from "../../../../base/patterns/rotated-names.ts";
 import { beginsWithHash, contentOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { createdNs, hasMtimeOf, isArchive, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
+import { blindSinceMs, isCreatedSince, mayHideTruncation } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import { hasStem } from "./declared-files.ts";
@@ -47,44 +54,22 @@ export function foreignOriginOf(
   own: Origin & { readonly kind: "new" },
   context: SourceContext,
 ): Origin {
-  const { path, stats } = file;
+  const logs = context.matches(file.path) ? context.deps.owners.logsBehindCatchAll(file.path) : [];
+  const mayBeUnseen = (log: string) =>
+    mayWait(file, inDoubt(COPY_WAIT_MS, context), context) && isInBlindWindow(file, log, context);
+  if (logs.some(mayBeUnseen)) return isArchive(file) ? CHANGING : MAY_BE_COPY;
   const streams = foreignStreamsOf(file, context);
   if (streams.length === 0) return own;
-  const { clock, stopGoal } = context.deps;
-  const isWithin = (sinceMs: number, ms: number) => Math.abs(clock.wallMs() - sinceMs) < ms;
-  const changedAtMs = msOf(isArchive(file) ? stats.ctimeNs : createdNs(stats));
-  // After a start, the other entry has yet to search, however old the file is.
-  const waits = (ms: number) =>
-    isWithin(changedAtMs, ms) || isWithin(context.startedAtMs, Math.min(ms, COPY_WAIT_MS));
-  // If no later run will ship the file, duplicates are better than a long wait for an entry that may not need it.
-  const doubtMs = (ms: number) => (isLastRun(stopGoal?.()) ? TRUNCATION_FOLLOWS_MS : ms);
-  const needsCopy = (stream: Checkpoint) => !isDone(stream) && !hasBytesOf(stream, stream.path, context);
+  return (
+    (isArchive(file) ? ofArchive(file, own.head, streams, context) : ofPlain(file, streams, context)) ?? own
+  );
+}
 
-  if (isArchive(file)) {
-    const alike = streams.filter(({ fingerprint }) => beginsWithHash(own.head, fingerprint));
-    const isClaimed =
-      streams.some(({ archiveKey }) => archiveKey === stableKeyOf(stats)) ||
-      alike.some((one) => isDone(one) && one.seen > 0 && hasMtimeOf(stats, one));
-    if (isClaimed) return DUPLICATE;
-    return alike.length > 0 && waits(alike.some(needsCopy) ? COPY_WAIT_MS : doubtMs(COPY_WAIT_MS))
-      ? CHANGING
-      : own;
-  }
-  if (stats.size === 0n) {
-    // `cp` may have just begun. But an empty `app-2.log` is more likely a new log, which may be gone soon.
-    const mayBeFilled = unambiguousActivePaths(path).length > 0 && !wasRenamed(stats);
-    return mayBeFilled && isWithin(changedAtMs, TRUNCATION_FOLLOWS_MS) ? CHANGING : own;
-  }
-  const waitMs = stats.size > REPEAT_BYTES_MAX ? COPY_TAKES_MS : COPY_WAIT_MS;
-  if (!waits(waitMs)) return own;
-  // The log comes first, because its truncation may fall between the two tests.
-  const isLikeLog = new Set(streams.map((one) => one.path))
-    .values()
-    .some((log) => isCopyOf(log, file, context));
-  const left = streams.filter((one) => one.truncatedBy !== undefined || needsCopy(one));
-  const inFile = left.filter((one) => one.fingerprint.length > 0 && hasBytesOf(one, file, context));
-  const isInDoubt = (isLikeLog || inFile.length > 0) && waits(doubtMs(waitMs));
-  return isInDoubt || inFile.some((one) => !isDone(one)) ? MAY_BE_COPY : own;
+/** Whether {@link foreignOriginOf} may hold the file back. */
+export function mayBeOfOtherEntry(file: NamedFile, context: SourceContext): boolean {
+  return (
+    context.deps.owners.logsBehindCatchAll(file.path).length > 0 || foreignStreamsOf(file, context).length > 0
+  );
 }
 
 /** The streams that the sink's other entries have of the logs that a file may be a rotated file of. */
@@ -92,8 +77,9 @@ export function foreignStreamsOf({ path }: NamedFile, { entry, deps }: SourceCon
   const { owners, checkpoints } = deps;
   if (owners.entryCount < 2) return [];
   const isOther = (other: string) => other !== entry.path && owners.known(other) !== undefined;
-  const byName = owners
-    .formerLogsOf(entry.path, path)
+  // A catch-all entry ships the rotated files from before the first start as logs of their own.
+  const renumbered = isCompressedName(path) ? withLowerCounters(uncompressedPath(path)) : [];
+  const byName = [...owners.formerLogsOf(entry.path, path), ...renumbered]
     .flatMap((log) => owners.aliases.of(log))
     .flatMap((log) => [...checkpoints.ofPath(log)]);
   const declared = owners
@@ -103,6 +89,95 @@ export function foreignStreamsOf({ path }: NamedFile, { entry, deps }: SourceCon
       [...checkpoints.ofEntry(other)].filter((one) => other === one.path || hasStem(path, one.path)),
     );
   return [...byName.filter((one) => isOther(one.entry)), ...declared];
+}
+
+/** Whether the next search of the log's entry may ship the file as one that was rotated unseen. */
+function isInBlindWindow(file: NamedFile, log: string, { deps }: SourceContext): boolean {
+  const { checkpoints, registry, owners, clock } = deps;
+  const stats = statOf(log);
+  // Some programs write only to names with a suffix.
+  if (stats === undefined && !wasRenamed(file.stats) && !isArchive(file)) return false;
+  const nowMs = clock.wallMs();
+  const active = stats && registry.checkpointsOf(stats).at(-1);
+  const isWrittenUnwatched =
+    stats !== undefined &&
+    active !== undefined &&
+    mayHideTruncation(active, { path: log, stats }, { isOpen: registry.fileOf(stats) !== undefined, nowMs });
+  const sinceMs = blindSinceMs({
+    checkpoints: [...checkpoints.ofPath(log)],
+    active,
+    isWrittenUnwatched,
+    coveredSinceMs: () => checkpoints.appliedAtMs(owners.ownerOf(log) ?? EXCLUDED),
+    nowMs,
+  });
+  return sinceMs !== undefined && isCreatedSince(file, sinceMs, nowMs);
+}
+
+function ofArchive(
+  file: NamedFile,
+  head: Buffer,
+  streams: readonly Checkpoint[],
+  context: SourceContext,
+): Origin | undefined {
+  const alike = streams.filter(({ fingerprint }) => beginsWithHash(head, fingerprint));
+  // No search needs the archive of a stream that is finished or still open, so its checkpoint may not name the archive.
+  const isOriginal = (one: Checkpoint) =>
+    one.seen > 0 &&
+    hasMtimeOf(file.stats, one) &&
+    (isDone(one) || context.deps.registry.fileOf(one) !== undefined);
+  if (streams.some(({ archiveKey }) => archiveKey === stableKeyOf(file.stats)) || alike.some(isOriginal))
+    return DUPLICATE;
+  const waitMs = alike.some((one) => needsCopy(one, context)) ? COPY_WAIT_MS : inDoubt(COPY_WAIT_MS, context);
+  return alike.length > 0 && mayWait(file, waitMs, context) ? CHANGING : undefined;
+}
+
+function ofPlain(
+  file: NamedFile,
+  streams: readonly Checkpoint[],
+  context: SourceContext,
+): Origin | undefined {
+  const { path, stats } = file;
+  if (stats.size === 0n) {
+    // `cp` may have just begun. But an empty `app-2.log` is more likely a new log, which may be gone soon.
+    const mayBeFilled = unambiguousActivePaths(path).length > 0 && !wasRenamed(stats);
+    return mayBeFilled && isWithin(appearedAtMs(file), TRUNCATION_FOLLOWS_MS, context) ? CHANGING : undefined;
+  }
+  const waitMs = stats.size > REPEAT_BYTES_MAX ? COPY_TAKES_MS : COPY_WAIT_MS;
+  if (!mayWait(file, waitMs, context)) return undefined;
+  // The log comes first, because its truncation may fall between the two tests.
+  const isLikeLog = new Set(streams.map((one) => one.path))
+    .values()
+    .some((log) => isCopyOf(log, file, context));
+  const left = streams.filter((one) => one.truncatedBy !== undefined || needsCopy(one, context));
+  const inFile = left.filter((one) => one.fingerprint.length > 0 && hasBytesOf(one, file, context));
+  const mayBeCopy = (isLikeLog || inFile.length > 0) && mayWait(file, inDoubt(waitMs, context), context);
+  return mayBeCopy || inFile.some((one) => !isDone(one)) ? MAY_BE_COPY : undefined;
+}
+
+/** After a start, the other entry has yet to search, however old the file is. */
+function mayWait(file: NamedFile, ms: number, context: SourceContext): boolean {
+  return (
+    isWithin(appearedAtMs(file), ms, context) ||
+    isWithin(context.startedAtMs, Math.min(ms, COPY_WAIT_MS), context)
+  );
+}
+
+/** If no later run will ship the file, duplicates are better than a long wait for an entry that may not need it. */
+function inDoubt(waitMs: number, { deps }: SourceContext): number {
+  return isLastRun(deps.stopGoal?.()) ? TRUNCATION_FOLLOWS_MS : waitMs;
+}
+
+function isWithin(sinceMs: number, ms: number, { deps }: SourceContext): boolean {
+  return Math.abs(deps.clock.wallMs() - sinceMs) < ms;
+}
+
+/** When the file got its present name. */
+function appearedAtMs(file: NamedFile): number {
+  return msOf(isArchive(file) || wasRenamed(file.stats) ? file.stats.ctimeNs : createdNs(file.stats));
+}
+
+function needsCopy(stream: Checkpoint, context: SourceContext): boolean {
+  return !isDone(stream) && !hasBytesOf(stream, stream.path, context);
 }
 
 function isCopyOf(log: string, file: NamedFile, context: SourceContext): boolean {

@@ -460,13 +460,14 @@ function isAtRest(checkpoint: Checkpoint, { path, stats }: NamedFile, nowMs: num
  * while an archive of it may appear, which would otherwise look like a missed file. The pruner removes those after a day.
  */
 export function forgetFinished(findings: Findings, steps: readonly Step[], streams: Streams): void {
+  const { owners, registry } = streams.context.deps;
   const finished = steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) => {
     const isDeleted =
       place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isCompressed !== true);
     if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.racedPaths.has(logPath))
       return [];
     // Only its checkpoint shows that a copy in the disk buffer is shipped.
-    if (streams.context.deps.registry.buffer.copies.endOf(checkpoint) > 0) return [];
+    if (registry.buffer.copies.endOf(checkpoint) > 0) return [];
     // Another pod may mount the volume again.
     if (checkpoint.presence === "missing" && isInPersistentVolume(logPath)) return [];
     return streams.context.owns(checkpoint) && !streams.isInFlight(checkpoint) ? checkpoint : [];
@@ -478,8 +479,9 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const marksWindow = atPath.length > 1 && atPath.at(-1)?.isActive !== true;
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
-    const isNeeded =
-      truncatedBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
+    // A catch-all entry doesn't search for the archives of another entry's log.
+    const mayHaveArchive = findings.archivedPaths.has(path) || owners.logsBehindCatchAll(path).length > 0;
+    const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive);
     return (
       newer >= FINISHED_KEPT_MAX ||
       (!isNeeded && archiveKey === undefined && checkpoint.mayHaveWriter !== true)

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { FOLDER_DATE, formerPaths, isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import type { ScanResult } from "../rotation/findings.ts";
-import { foreignStreamsOf } from "../rotation/other-entries.ts";
+import { mayBeOfOtherEntry } from "../rotation/other-entries.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Known } from "../task/neighbors.ts";
 import type { Streams } from "../task/streams.ts";
@@ -62,8 +62,7 @@ async function isIsolatedNewFile(
   if (target !== logPath && FOLDER_DATE.test(dirname(target))) return false;
   const names = new Set([logPath, target]);
   const earlier = [...names].flatMap((name) => [...deps.checkpoints.ofPath(name)]);
-  if (earlier.some((other) => other.entry === entry.path) || foreignStreamsOf(place, context).length > 0)
-    return false;
+  if (earlier.some((other) => other.entry === entry.path) || mayBeOfOtherEntry(place, context)) return false;
   for (const folder of names.values().map(dirname)) {
     if (!(await neighbors.isIsolatedIn(folder, names, known))) return false;
     // A log's rotated files may also be in a subdirectory.

@@ -14,10 +14,9 @@ import type { BigIntStats } from "node:fs";
 import { basename, dirname } from "node:path";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
-  activePathsAbove,
+  activePathsOf,
   isCompressedName,
   unambiguousActiveNames,
-  unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { isText } from "../../../files/formats.ts";
@@ -418,10 +417,6 @@ function exampleOf(pattern: string, letter: string): string {
   return pattern.replace(/\[([^\]])[^\]]*\]|\?|\*+/g, (wild, first = letter) =>
     wild.startsWith("*") ? letter + letter : first,
   );
-}
-
-function activePathsOf(rotated: string): readonly string[] {
-  return [...unambiguousActivePaths(rotated), ...activePathsAbove(rotated)];
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {
