@@ -87,7 +87,7 @@ interface TimeSearch extends Search {
   readonly isWantedPath: (logPath: string) => boolean;
   /** The file IDs that have been sources. */
   readonly examined: Set<string>;
-  /** By {@link fileKeyOf}: the files that were examined or passed over, with their dates. */
+  /** By {@link listedKeyOf}: the files that were examined or passed over, with their dates. */
   readonly handled: Map<string, DatedFile>;
   /** By log path: the earliest time that is on disk. */
   readonly oldestMs: Map<string, number>;
@@ -187,8 +187,8 @@ function noteError(error: unknown, search: TimeSearch): void {
 }
 
 /** The files of each log, oldest first. */
-async function listLogs(search: TimeSearch): Promise<ReadonlyMap<string, readonly DatedFile[]>> {
-  const logs = new Map<string, readonly DatedFile[]>();
+async function listLogs(search: TimeSearch): Promise<readonly (readonly [string, readonly DatedFile[]])[]> {
+  const logs: [logPath: string, files: readonly DatedFile[]][] = [];
   for (const context of [...search.runtime.scanned.values()]) {
     const candidates = await listCandidates(context, search.isWantedPath, search);
     for (const [logPath, files] of Map.groupBy(candidates, (one) => one.logPath)) {
@@ -204,10 +204,15 @@ async function listLogs(search: TimeSearch): Promise<ReadonlyMap<string, readonl
         }
       }
       dated.sort((a, b) => a.firstMs - b.firstMs);
-      logs.set(logPath, dated);
+      logs.push([logPath, dated]);
     }
   }
   return logs;
+}
+
+/** A log's entry and a catch-all entry may both list a file. Only its content tells whose it is. */
+function listedKeyOf({ stats, context }: Candidate): string {
+  return `${fileKeyOf(stats)} ${context.entry.path}`;
 }
 
 /** Dates a file by its first timestamp, or else by its file times. `previous` is the log's file with the next earlier mtime. */
@@ -217,7 +222,7 @@ async function dateFile(
   search: TimeSearch,
 ): Promise<DatedFile> {
   // A handled file is not read again. It only dates the end of the file before it.
-  const known = search.handled.get(fileKeyOf(candidate.stats));
+  const known = search.handled.get(listedKeyOf(candidate));
   if (known !== undefined) return { ...known, candidate };
 
   // No time zone can move the lines of an old file into the range, so its head is not worth reading.
@@ -262,7 +267,7 @@ async function* sourcesOfLog(
   oldestMs.set(logPath, Math.min(beginsMs, oldestMs.get(logPath) ?? beginsMs));
 
   for (const [index, dated] of files.entries()) {
-    const key = fileKeyOf(dated.candidate.stats);
+    const key = listedKeyOf(dated.candidate);
     if (handled.has(key)) continue;
     using opened = new DisposableStack();
     let sources: readonly ReplaySource[] = [];

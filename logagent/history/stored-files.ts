@@ -4,7 +4,7 @@ import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
+import { activePathsOf } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
@@ -78,13 +78,13 @@ export async function listCandidates(
   // A glob such as `app.log*` may have first matched a file under its rotated name, which is then its checkpoint's path.
   const byLog = new Map<string, Checkpoint[]>();
   for (const checkpoint of known)
-    for (const log of [checkpoint.path, ...unambiguousActivePaths(checkpoint.path)])
+    for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const listing = await listGenerations(context, known, { ...options, includesShared: true });
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
-    const ofLog = byLog.get(file.logPath) ?? [];
+    const ofLog = [file.logPath, ...activePathsOf(file.logPath)].flatMap((log) => byLog.get(log) ?? []);
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
@@ -111,7 +111,8 @@ function isOfOtherLog(file: Generation): boolean {
   const { context, stats } = file;
   const { checkpoints, owners } = context.deps;
   // No search needs the archive of a stream that was read to its end, so its checkpoint may not name it.
-  const isOfFile = (one: Checkpoint) => isFileOf(one, file) || (isArchive(file) && hasMtimeOf(stats, one));
+  const isOfFile = (one: Checkpoint) =>
+    isFileOf(one, file) || (isArchive(file) && one.seen > 0 && hasMtimeOf(stats, one));
   const found = [...foreignStreamsOf(file, context), ...checkpoints.find(stats)].findLast(isOfFile);
   return (
     found !== undefined &&
@@ -150,9 +151,7 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   const size = writtenSize(fd, fileSize);
   const [head, tail] = [hashBefore(fd, Math.min(size, FINGERPRINT_BYTES)), hashBefore(fd, size)];
   const checkpoint = checkpointOf(candidate, { fd, size });
-  const isExcluded = excludedPaths(context.patterns)?.has(candidate.path) === true;
-  if (checkpoint === undefined && (role === "candidate" || isExcluded || context.isForeign(candidate.path)))
-    return undefined;
+  if (checkpoint === undefined && !isOfEntryByName(candidate)) return undefined;
   const opened = files.move();
   const idRanges = checkpoint === undefined ? [derivedRange(candidate, fd)] : coveringRanges(checkpoint);
   const last = idRanges.findLast(({ from }) => from < size) ?? idRanges[0]!;
@@ -177,6 +176,12 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
     },
     [Symbol.dispose]: () => opened.dispose(),
   };
+}
+
+function isOfEntryByName({ path, logPath, role, context }: Candidate): boolean {
+  if (role === "candidate" || excludedPaths(context.patterns)?.has(path) === true) return false;
+  const logs = context.deps.owners.logsBehindCatchAll(path);
+  return logs.length > 0 ? logs.includes(logPath) : !context.isForeign(path);
 }
 
 /** The context of the running entry that ships the log at this path. */

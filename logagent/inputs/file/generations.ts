@@ -6,6 +6,7 @@ import { basename, dirname } from "node:path";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
 import {
+  activePathsOf,
   isCompressedName,
   unambiguousActiveNames,
   unambiguousActivePaths,
@@ -71,7 +72,7 @@ export async function listGenerations(
 
   // A glob such as `app.log*` also matches rotated files.
   const matched = new Set(present.values().flatMap(({ paths }) => paths));
-  const originalOf = (path: string) => unambiguousActivePaths(path).findLast((one) => matched.has(one));
+  const originalOf = (path: string) => activePathsOf(path).findLast((one) => matched.has(one));
   for (const { paths, stats } of present.values()) {
     const path = paths.find((one) => !isCompressedName(one) && originalOf(one) === undefined);
     if (path !== undefined) add({ path, stats }, path, "live");

@@ -145,6 +145,9 @@ test("sends a log's rotated files to its own topic, although a catch-all entry m
   await using host = await fleet.host();
   const [topic, rest, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "pay.log")];
   writeLines(path.join(host.logs, "web.log"), [lineAt(4)]);
+  // Neither entry ships an archive from before its start.
+  writeLines(log, [lineAt(0)]);
+  rotate(log, `${log}.4.gz`);
   await host.collect({ path: log, topic }, { path: `${host.logs}/*`, topic: rest });
   for (const [index, rotated] of [`${log}.2.gz`, `${log}.1`, undefined].entries()) {
     writeLines(log, [lineAt(index + 1)]);
@@ -162,7 +165,7 @@ test("sends a log's rotated files to its own topic, although a catch-all entry m
   assert.partialDeepStrictEqual(status, { code: 0, state: "done" });
   const replayed = async (name: string) =>
     (await everything(name)).filter(({ headers }) => headers.replay).map(textOf);
-  assert.deepEqual([await replayed(topic), await replayed(rest)], [numbered(1, 4, lineAt), [lineAt(4)]]);
+  assert.deepEqual([await replayed(topic), await replayed(rest)], [numbered(0, 4, lineAt), [lineAt(4)]]);
 });
 
 for (const redact of [[], [{ pattern: "hunter2" }]])

@@ -5,6 +5,7 @@ import { seedCount } from "../../support/seed-count.ts";
 import { catchAllScenarioOf } from "./plan.ts";
 import type { Scenario } from "./scenario.ts";
 import {
+  ackAll,
   append,
   assertHolds,
   copytruncate,
@@ -23,6 +24,8 @@ const OLDDIR = { naming: "subfolder", glob: "**/*.log*" } as const;
 /** The catch-all ships `a.log.1` as a log of its own. */
 const withOldFile = [append, rotate, append, poll];
 const compress = { op: "compress" } as const;
+const replay = { op: "replay withheld" } as const;
+const slowPolls = [30_000, 35_000].map((ms) => ({ ...poll, ms }));
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "a copytruncate on a host with older rotated files": { ops: [...withOldFile, copytruncate] },
@@ -47,6 +50,30 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       { ...append, log: "b.log" },
       { ...rotate, log: "b.log" },
     ],
+  },
+  "withheld lines in a copy that no poll has seen": {
+    format: "json",
+    rules: { oneIn: 5 },
+    ops: [append, poll, ackAll, copytruncate, replay],
+  },
+  "withheld lines in an archive that no poll has seen": {
+    format: "json",
+    rules: { oneIn: 5 },
+    ops: [append, poll, ackAll, rotate, compress, replay],
+  },
+  "withheld lines in an older rotated file that is compressed and renumbered": {
+    format: "text",
+    rules: { oneIn: 2 },
+    ops: [{ ...append, lines: 3 }, rotate, poll, compress, rotate],
+  },
+  "a late write to an older rotated file that is compressed and renumbered": {
+    ops: [append, rotate, poll, { op: "append to rotated" }, compress, rotate],
+  },
+  "a log's first file, which is rotated unseen and then compressed": {
+    ops: [poll, append, rotate, poll, compress],
+  },
+  "the archive of an open file, while the log's entry has no turn for a minute": {
+    ops: [poll, append, rotate, poll, compress, { op: "change rules" }, ...slowPolls],
   },
   "--once after a copytruncate": { ending: "once", ops: [...withOldFile, stop, append, copytruncate] },
   "a final stop while a copy waits": {
@@ -75,19 +102,6 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
   });
 
 knownFault(
-  "not yet true: a replay finds a copy that no poll has seen",
-  "a withheld line is replayed while its file exists",
-  "The catch-all lists the copy as a log of its own. The replay fails and names the file.",
-  {
-    ...CATCH_ALL,
-    format: "json",
-    rules: { oneIn: 5 },
-    inotify: {},
-    ops: [append, poll, { op: "ack all" }, copytruncate, { op: "replay withheld" }],
-  },
-);
-
-knownFault(
   "not yet true: the watermark waits for a log that is rotated between the first scans of the two entries",
   "the watermark passes only lines that are accounted for",
   "Each entry leaves the file to the other, until the catch-all's next scan ships it.",
@@ -104,7 +118,7 @@ knownFault(
 );
 
 knownFault(
-  "not yet true: an unopened log that is renamed into an unwatched subdirectory is no possible loss",
+  "not yet true: a log that is renamed into an unwatched subdirectory before the first scan is no possible loss",
   "a possible loss is reported only if one was possible",
   "Its entry leaves the file to the catch-all, which ships it.",
   { ...CATCH_ALL, ...OLDDIR, inotify: {}, ops: [{ op: "create" }, rotate] },

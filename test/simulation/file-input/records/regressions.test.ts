@@ -81,6 +81,13 @@ suite("a replay sends the withheld lines", () => {
       ops: [{ ...append, log: "b.log" }, { ...rotate, log: "b.log" }, append, poll, { op: "compress" }],
     }));
 
+  for (const [name, ops] of Object.entries({
+    "that was first matched there, and then compressed": [lines, rotate, poll, { op: "compress" }],
+    "that no poll has seen": [lines, poll, ackAll, copytruncate, replay],
+  } as const))
+    test(`of a file in a matching olddir ${name}`, () =>
+      assertHolds({ glob: "**/*.log*", naming: "subfolder", format: "json", rules: { oneIn: 5 }, ops }));
+
   const rotations = {
     "copied and truncated": [copytruncate],
     "copied, truncated and written again": [copytruncate, lines, lines],
