@@ -17,6 +17,15 @@ import {
 } from "./scenario-test.ts";
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
+  knownFault(
+    "if it was empty at a stop and is deleted, and the next file's copy is compressed",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It takes the archive for the deleted file's. A late write to a renamed file gives an archive the same times.",
+    {
+      ops: [{ op: "create" }, poll, stop, append, { op: "delete" }, append, copytruncate, { op: "compress" }],
+    },
+  );
+
   faultOfPolling(
     "if the log before it was a hard link of another log",
     "unseen bytes are shipped or reported as a possible loss",

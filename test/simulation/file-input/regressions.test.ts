@@ -1337,3 +1337,10 @@ test("the first line of an empty rotated file is shipped from its archive", () =
       { op: "compress" },
     ],
   }));
+
+test("the archive of an older copy does not hide that an emptied log was written and deleted during a stop", () =>
+  assertHolds({
+    hasImage: true,
+    barriers: "urgent",
+    ops: [copytruncate, poll, stop, append, { op: "delete" }, { op: "compress", file: 1 }],
+  }));

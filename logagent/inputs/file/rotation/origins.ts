@@ -366,11 +366,17 @@ export class Origins {
   }
 
   #asNew({ stats, head, isIntact, logPath, mayBeNew }: ArchiveQuery): Origin {
-    const wasEmpty = (checkpoint: Checkpoint) =>
-      checkpoint.fingerprint.length === 0 &&
-      ((head.length === 0 && hasMtimeOf(stats, checkpoint)) ||
-        copiedAtMs(stats) >= lastAtPathMs(this.#comparable(checkpoint))) &&
-      timesFitCheckpoint(stats, checkpoint, { hasMore: true });
+    const wasEmpty = (checkpoint: Checkpoint) => {
+      if (checkpoint.fingerprint.length > 0) return false;
+      // An archive with lines and the empty file's mtime may be the copy that was made before the truncation.
+      const isSameTime = hasMtimeOf(stats, checkpoint);
+      const madeAtMs = isSameTime ? msOf(stats.mtimeNs) : copiedAtMs(stats);
+      const isLater = madeAtMs >= lastAtPathMs(this.#comparable(checkpoint));
+      return (
+        (isLater || (isSameTime && head.length === 0)) &&
+        timesFitCheckpoint(stats, checkpoint, { hasMore: true })
+      );
+    };
     return {
       kind: "new",
       head: isIntact ? head : NEW.head,
