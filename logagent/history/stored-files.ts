@@ -109,11 +109,11 @@ function entryOfLog(
 /** Whether the entry of another log lists the file. */
 function isOfOtherLog(file: Generation): boolean {
   const { context, stats } = file;
-  const { checkpoints, owners } = context.deps;
+  const { registry, owners } = context.deps;
   // No search needs the archive of a stream that was read to its end, so its checkpoint may not name it.
   const isOfFile = (one: Checkpoint) =>
     isFileOf(one, file) || (isArchive(file) && one.seen > 0 && hasMtimeOf(stats, one));
-  const found = [...foreignStreamsOf(file, context), ...checkpoints.find(stats)].findLast(isOfFile);
+  const found = [...foreignStreamsOf(file, context), ...registry.checkpointsOf(stats)].findLast(isOfFile);
   return (
     found !== undefined &&
     !context.matches(found.path) &&
