@@ -162,7 +162,7 @@ export function activePathsAbove(path: string): readonly string[] {
   return ARCHIVE_FOLDER.test(folder) ? unambiguousActiveNames(name).map((log) => parent + log) : [];
 }
 
-/** The paths that a file certainly had before rotation, in its directory or the one above. */
+/** {@link unambiguousActivePaths} and {@link activePathsAbove}. */
 export function activePathsOf(path: string): readonly string[] {
   return [...unambiguousActivePaths(path), ...activePathsAbove(path)];
 }

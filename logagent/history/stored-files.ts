@@ -1,14 +1,16 @@
 /** Finds an entry's files on disk, including rotated and compressed ones, and gives each the ID that its records have. */
 import { hash } from "node:crypto";
 import { fstatSync } from "node:fs";
+import { dirname } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { activePathsOf } from "../../base/patterns/rotated-names.ts";
+import { activePathsOf, withLowerCounters } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
 import { bytesAt } from "../files/probe.ts";
+import { statOf } from "../files/stat.ts";
 import { hasMtimeOf, isArchive, msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
 import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
@@ -84,7 +86,7 @@ export async function listCandidates(
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
-    const ofLog = [file.logPath, ...activePathsOf(file.logPath)].flatMap((log) => byLog.get(log) ?? []);
+    const ofLog = [file.logPath, ...withLowerCounters(file.logPath)].flatMap((log) => byLog.get(log) ?? []);
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
@@ -180,7 +182,9 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
 
 function isOfEntryByName({ path, logPath, role, context }: Candidate): boolean {
   if (role === "candidate" || excludedPaths(context.patterns)?.has(path) === true) return false;
-  const logs = context.deps.owners.logsBehindCatchAll(path);
+  // A log's entry looks into a subdirectory only while the log exists.
+  const isListedBy = (log: string) => dirname(log) === dirname(path) || statOf(log) !== undefined;
+  const logs = context.deps.owners.logsBehindCatchAll(path).filter(isListedBy);
   return logs.length > 0 ? logs.includes(logPath) : !context.isForeign(path);
 }
 

@@ -951,12 +951,46 @@ suite("a catch-all entry", () => {
       assert.deepEqual([agent.lines(), agent.losses()], [[..."0123"], []]);
     });
 
-  test("ships a dated log of its own that appears during a rotation of the earlier entry's log", async (t) => {
-    const agent = await start(t, { entries, before: `mkdir log; ${write(0)}` });
-    const other = "echo own > log/pay-20270101.log";
-    await agent.runWhileStopped(`sleep 0.03; mv log/pay.log log/pay.log.1; ${other}; ${write(1)}`);
-    const alarms = agent.warnings().filter(({ code }) => code === "possibly-rotated-file");
-    assert.deepEqual([agent.lines().toSorted(), agent.losses(), alarms], [["0", "1", "own"], [], []]);
+  for (const [name, first, catchAll] of [
+    ["pay-20270101.log", {}, {}],
+    ["pay.log.7", { excludePaths: ["/**/pay.log.7"] }, {}],
+    ["pay.log.7.gz", {}, { archives: true }],
+  ] as const)
+    test(`keeps ${name} and applies its own rules, with ${JSON.stringify({ ...first, ...catchAll })}`, async (t) => {
+      const agent = await start(t, {
+        entries: [
+          { path: "log/pay.log", ...first },
+          { path: "log/*", redact, ...catchAll },
+        ],
+        before: "mkdir log; echo 0 > log/pay.log",
+      });
+      const own = `echo password=own | ${name.endsWith(".gz") ? "gzip" : "cat"} > log/${name}`;
+      const steps = [":", own, "rm log/pay.log", "echo 1 > log/pay.log"];
+      await agent.run(steps.join("; sleep 0.03; "));
+      assert.deepEqual([agent.lines().toSorted(), agent.losses()], [["0", "1", "own"], []]);
+    });
+
+  test("does not wait for a log that its entry has seen through a directory symlink", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "current/pay.log" }, { path: "log/*" }],
+      before: "mkdir log; ln -s log current; echo 0 > log/pay.log",
+    });
+    await agent.run("sleep 0.03; echo own > log/pay.log.4711", { polls: 30 });
+    assert.deepEqual(agent.lines(), ["0", "own"]);
+  });
+
+  test("does not hold back the log's entry with an old rotated file that has only the log's header", async (t) => {
+    const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' create compress delaycompress '}' > config`;
+    const agent = await start(t, {
+      entries: [{ path: "log/pay.log", exclude: ["header"] }, { path: "log/*" }],
+      before: `mkdir log; ${config}; echo header > log/pay.log.1; sleep 0.1; echo 0 > log/pay.log`,
+    });
+    const day = (line: number) => `${logrotate}; sleep 0.03; printf 'header\\n${line}\\n' >> log/pay.log`;
+    await agent.runWhileStopped([":", day(1), day(2), day(3), day(4)].join("; sleep 0.03; "));
+    assert.deepEqual(
+      agent.lines().filter((line) => line !== "header"),
+      [..."01234"],
+    );
   });
 
   for (const name of ["pay.log.1", "pay.1.log", "pay-20270101.log"])
@@ -1089,6 +1123,14 @@ suite("a catch-all entry", () => {
       assert.deepEqual(agent.lines().toSorted(), ["0", "password=1", "password=2"]);
     });
   });
+});
+
+test("an archive from before the entry is not taken for the late writes to an empty rotated file", async (t) => {
+  const old = "echo old | gzip > a.log.2.gz; touch -d '5 days ago' a.log.2.gz";
+  const agent = await start(t, { before: `${old}; touch -d '9 days ago' a.log` });
+  await agent.run("mv a.log a.log.1; echo 1 > a.log", { polls: 90 });
+  await agent.runWhileStopped("rm a.log.1; mv a.log a.log.1; sleep 0.03; echo 2 > a.log");
+  assert.deepEqual(agent.lines(), ["1", "2"]);
 });
 
 suite("a rotated backlog is shipped after its entry changes", () => {

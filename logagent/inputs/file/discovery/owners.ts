@@ -1,9 +1,10 @@
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
 import {
   activePathsAbove,
   activePathsOf,
+  isCompressedName,
   possibleFormerPaths,
   unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -34,7 +35,12 @@ interface Owner {
 
 /** The fields that decide which files an entry owns, and the rules that its logs keep under other names. */
 export type OwnerConfig = Pick<FileEntry, "path"> &
-  Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks" | "kubernetes" | "followSymlinks" | "redact">>;
+  Partial<
+    Pick<
+      FileEntry,
+      "excludePaths" | "rotated" | "archives" | "sinks" | "kubernetes" | "followSymlinks" | "redact"
+    >
+  >;
 
 /** Whether an entry selects the pod whose volume has this path. Undefined if the pod is unknown. */
 type SelectsPod = (entry: OwnerConfig, path: string) => boolean | undefined;
@@ -241,12 +247,22 @@ export class PathOwners {
     return [...beside, ...activePathsAbove(path)];
   }
 
-  /** If a catch-all entry owns a rotated name: the logs that it is named after, and that other entries of this sink ship. */
+  /**
+   * For a file that a catch-all entry owns: the logs of this sink's other entries that have the first claim to it. The file must have a
+   * log's whole name plus a suffix, because `app-20270101.log` may be a log of its own. `archives` and `excludePaths` overrule that.
+   */
   logsBehindCatchAll(path: string): readonly string[] {
-    const catchAll = this.entryCount < 2 ? undefined : this.known(this.ownerOf(path) ?? EXCLUDED);
-    if (catchAll === undefined) return [];
-    const isOfOther = (log: string) => this.selects(log) && this.ownerOf(log) !== catchAll;
-    return activePathsOf(path).filter((log) => isOfOther(log) && this.matchesAnyAlias(catchAll, log));
+    const catchAll = this.entryCount < 2 ? undefined : this.#ownerAt(path);
+    if (catchAll === undefined || (catchAll.config.archives === true && isCompressedName(path))) return [];
+    return activePathsOf(path).filter((log) => {
+      const owner = basename(path).startsWith(basename(log)) ? this.#ownerAt(log) : undefined;
+      if (owner === undefined || owner === catchAll || owner.excluded?.has(path) === true) return false;
+      return this.matchesAnyAlias(catchAll.path, log);
+    });
+  }
+
+  #ownerAt(path: string): Owner | undefined {
+    return this.#order.get(this.ownerOf(path) ?? EXCLUDED);
   }
 
   /** The earlier entries of any sink whose log an entry's file may be: before a rotation, or once a link is switched. */

@@ -160,11 +160,9 @@ export class CandidateSearch {
     const fresh: Traced[] = [];
     for (const file of unknown) {
       const orphans = emptyOrphans.concat(this.origins.emptyRotatedOrphan(logPath, file) ?? []);
-      // No hash links an archive to a file that was empty.
-      const mayFollowEmpty =
-        isArchive(file) && this.#lateWritesIn(file, facts).some(({ seen }) => seen === 0);
       const mayBeNew =
-        this.#mayShip(file, logPath) && (mayFollowEmpty || this.#mayBeNew(file, orphans, isInWindow));
+        !this.context.isForeignTo(logPath, file.path) &&
+        (this.#mayFollowEmpty(file, facts) || this.#mayBeNew(file, orphans, isInWindow));
       const found =
         truncated !== undefined
           ? CHANGING
@@ -181,9 +179,9 @@ export class CandidateSearch {
     }
     const classifications = fresh.length === 0 ? [] : this.#classify(fresh, facts, { known, beside });
     for (const [at, file] of fresh.entries()) {
-      // A catch-all entry ships an ambiguous file, so that needs no report.
-      const isLeft = classifications[at]?.kind !== "rotated" && this.context.isForeign(file.path);
-      this.add({ ...file, logPath, classification: isLeft ? undefined : classifications[at] });
+      // The catch-all entry decides on a file that is no rotated one, so this entry doesn't report it as ambiguous.
+      const isLeftToCatchAll = classifications[at]?.kind !== "rotated" && this.context.isForeign(file.path);
+      this.add({ ...file, logPath, classification: isLeftToCatchAll ? undefined : classifications[at] });
     }
     // `copytruncate` may have truncated the file since the first check.
     if (compareKnown().truncated !== undefined) this.findings.racedPaths.add(logPath);
@@ -340,10 +338,11 @@ export class CandidateSearch {
     return checkpoints.filter((one) => isDone(one) && isGone(one) && isWrittenSince(one));
   }
 
-  /** A log's entry comes before a catch-all entry that matches the log's rotated names too. */
-  #mayShip({ path }: NamedFile, log: string): boolean {
-    const { context } = this;
-    return !context.isForeign(path) || context.deps.owners.logsBehindCatchAll(path).includes(log);
+  /** Whether an archive may have the late writes to a finished file that was empty, so that no hash links the two. */
+  #mayFollowEmpty(file: NamedFile, facts: PathFacts): boolean {
+    const wasEmptyBefore = ({ seen, foundAtMs = 0 }: Checkpoint) =>
+      seen === 0 && foundAtMs - KERNEL_TICK_MS <= msOf(file.stats.mtimeNs);
+    return isArchive(file) && this.#lateWritesIn(file, facts).some(wasEmptyBefore);
   }
 
   /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */

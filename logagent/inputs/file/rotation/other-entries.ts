@@ -104,7 +104,7 @@ function isInBlindWindow(file: NamedFile, log: string, { deps }: SourceContext):
     active !== undefined &&
     mayHideTruncation(active, { path: log, stats }, { isOpen: registry.fileOf(stats) !== undefined, nowMs });
   const sinceMs = blindSinceMs({
-    checkpoints: [...checkpoints.ofPath(log)],
+    checkpoints: owners.aliases.of(log).flatMap((alias) => [...checkpoints.ofPath(alias)]),
     active,
     isWrittenUnwatched,
     coveredSinceMs: () => checkpoints.appliedAtMs(owners.ownerOf(log) ?? EXCLUDED),
@@ -127,8 +127,11 @@ function ofArchive(
     (isDone(one) || context.deps.registry.fileOf(one) !== undefined);
   if (streams.some(({ archiveKey }) => archiveKey === stableKeyOf(file.stats)) || alike.some(isOriginal))
     return DUPLICATE;
-  const waitMs = alike.some((one) => needsCopy(one, context)) ? COPY_WAIT_MS : inDoubt(COPY_WAIT_MS, context);
-  return alike.length > 0 && mayWait(file, waitMs, context) ? CHANGING : undefined;
+  const isNeeded = alike.some((one) => needsCopy(one, context));
+  // Only the catch-all waits in doubt. Otherwise each entry could wait for the other.
+  const mayBeClaimed = isNeeded || (alike.length > 0 && context.matches(uncompressedPath(file.path)));
+  const waitMs = isNeeded ? COPY_WAIT_MS : inDoubt(COPY_WAIT_MS, context);
+  return mayBeClaimed && mayWait(file, waitMs, context) ? CHANGING : undefined;
 }
 
 function ofPlain(
@@ -177,7 +180,7 @@ function appearedAtMs(file: NamedFile): number {
 }
 
 function needsCopy(stream: Checkpoint, context: SourceContext): boolean {
-  return !isDone(stream) && !hasBytesOf(stream, stream.path, context);
+  return !isDone(stream) && stream.archiveKey === undefined && !hasBytesOf(stream, stream.path, context);
 }
 
 function isCopyOf(log: string, file: NamedFile, context: SourceContext): boolean {

@@ -188,6 +188,11 @@ export class SourceContext {
     return this.ownPaths.has(path) || (this.deps.owners.ownerSeenBy(entry, path) ?? entry) !== entry;
   }
 
+  /** Like `isForeign`, but a catch-all entry's file is not foreign to the log that it is named after. */
+  isForeignTo(log: string, path: string): boolean {
+    return this.isForeign(path) && !this.deps.owners.logsBehindCatchAll(path).includes(log);
+  }
+
   /** Whether this task owns the stream. A new config may reassign it at any time. */
   owns(checkpoint: Checkpoint): boolean {
     return checkpoint.entry === this.entry.path && !this.deps.registry.isBusyElsewhere(checkpoint, this);
