@@ -10,6 +10,7 @@ import { isSection } from "../schema/coerce.ts";
 import { decodeText } from "../schema/decode-text.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { findJsonError } from "../schema/json-syntax.ts";
+import { lostRedactionWarnings } from "./disabled-entries.ts";
 import {
   type Entry,
   entrySchema,
@@ -124,9 +125,10 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
   });
   const refusals = read.flatMap((one) => one.refusals);
   if (refusals.length > 0) throw new CollectConfigError(refusals);
+  const entries = read.flatMap(({ entry }) => entry ?? []);
   return {
-    entries: read.flatMap(({ entry }) => entry ?? []),
-    warnings: read.flatMap((one) => one.warnings),
+    entries,
+    warnings: [...read.flatMap((one) => one.warnings), ...lostRedactionWarnings(merged, entries)],
   };
 }
 

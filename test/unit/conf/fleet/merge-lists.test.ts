@@ -119,6 +119,22 @@ suite("parseLists()", () => {
       assert.deepEqual(parsed(lists).warnings, []);
   });
 
+  test("warns if another entry ships the files of a disabled entry without its redaction", () => {
+    const redact = [{ pattern: "secret" }];
+    for (const path of ["/logs/pay.log", "/logs/pay/*.log"]) {
+      const warningsWith = (catchAll: object) =>
+        [
+          { own: [off(path)], web: [{ ...on(path), redact }, catchAll] },
+          { own: [{ ...on(path), redact, off: true }, catchAll] },
+        ].flatMap((lists) => parsed(lists).warnings);
+      const warning = `"${path}" is disabled, so the entry "/logs/**" ships its files without their redaction: add them to that entry's excludePaths`;
+      assert.deepEqual(warningsWith(on("/logs/**")), [warning, warning]);
+      assert.deepEqual(warningsWith({ ...on("/logs/**"), redact }), []);
+      assert.deepEqual(warningsWith({ ...on("/logs/**"), excludePaths: [path] }), []);
+      assert.deepEqual(warningsWith(on("/logs/*.txt")), []);
+    }
+  });
+
   test("counts the entries of all lists against the limit", () => {
     const web = Array.from({ length: ENTRIES_MAX }, (_, index) => on(`/${index}`));
     refuses({ own: [on("/a")], web }, /10001 entries, expected at most 10000/);
