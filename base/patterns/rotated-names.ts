@@ -158,8 +158,20 @@ export function possibleFormerPaths(path: string): readonly string[] {
 
 /** Like {@link unambiguousActivePaths}, in the parent of a directory that is named like logrotate's `olddir`. */
 export function activePathsAbove(path: string): readonly string[] {
-  const [, parent, folder = "", name = ""] = /^(.*\/)([^/]+)\/([^/]+)$/.exec(path) ?? [];
-  return ARCHIVE_FOLDER.test(folder) ? unambiguousActiveNames(name).map((log) => parent + log) : [];
+  const above = pathAbove(path);
+  return above === undefined ? [] : unambiguousActivePaths(above);
+}
+
+/** The paths that a file may be a backup of: `app.log` for `app.log~`, `app.log.~1~` and `old/app.log`. The first is its own. */
+export function pathsBeforeBackup(path: string): readonly string[] {
+  const paths = [path, path.replace(/(?:\.~\d+)?~$/, "")];
+  return [...new Set([...paths, ...paths.flatMap((one) => pathAbove(one) ?? [])])];
+}
+
+/** The same name in the parent directory, if the file's directory is named like an `olddir`. */
+function pathAbove(path: string): string | undefined {
+  const [, parent, folder = "", name] = /^(.*\/)([^/]+)\/([^/]+)$/.exec(path) ?? [];
+  return ARCHIVE_FOLDER.test(folder) ? `${parent}${name}` : undefined;
 }
 
 /** {@link unambiguousActivePaths} and {@link activePathsAbove}. */

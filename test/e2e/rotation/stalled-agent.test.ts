@@ -953,7 +953,7 @@ suite("a catch-all entry", () => {
 
   for (const [name, first, catchAll] of [
     ["pay-20270101.log", {}, {}],
-    ["pay.log.7", { excludePaths: ["/**/pay.log.7"] }, {}],
+    ["pay.log.7", { excludePaths: ["/**/pay.log.7"] as string[] }, {}],
     ["pay.log.7.gz", {}, { archives: true }],
   ] as const)
     test(`keeps ${name} and applies its own rules, with ${JSON.stringify({ ...first, ...catchAll })}`, async (t) => {
@@ -1003,6 +1003,29 @@ suite("a catch-all entry", () => {
         await agent.run(":");
         assert.deepEqual(agent.lines().toSorted(), ["old", "password=web"]);
       });
+
+  for (const name of ["pay.log~", "pay.log.~2~", "old/pay.log", "backup/pay.log.bak"])
+    test(`ships the backup ${name} with the redaction of its log`, async (t) => {
+      const agent = await start(t, {
+        entries: [{ path: "log/pay.log", redact }, { path: "log/**/*" }],
+        before: `mkdir -p log/old log/backup; ${write("old", `log/${name}`)}; ${write("web", "log/old/web.log")}`,
+      });
+      assert.deepEqual(agent.lines().toSorted(), ["old", "password=web"]);
+    });
+
+  test("with archives leaves the compressed copy of a copytruncate to the log's entry", async (t) => {
+    const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' copytruncate compress '}' > config`;
+    const agent = await start(t, {
+      entries: [
+        { path: "log/pay.log", exclude: ["debug"] },
+        { path: "log/*", archives: true },
+      ],
+      before: `mkdir log; ${config}; echo 0 > log/pay.log`,
+    });
+    const steps = [":", "printf 'debug\\n1\\n' >> log/pay.log", logrotate, "echo 2 >> log/pay.log"];
+    await agent.runWhileStopped(steps.join("; sleep 0.1; "));
+    assert.deepEqual([agent.lines().toSorted(), agent.losses()], [["0", "1", "2"], []]);
+  });
 
   test("applies the redaction of an entry whose rotated glob matches the file", async (t) => {
     const agent = await start(t, {
@@ -1123,6 +1146,25 @@ suite("a catch-all entry", () => {
       assert.deepEqual(agent.lines().toSorted(), ["0", "password=1", "password=2"]);
     });
   });
+});
+
+suite("another log's archive in a shared olddir is no possible loss", () => {
+  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  for (const [web, ...others] of [["log/web.log"], ["log/web.log", "log/*.log"], ["web.log"]])
+    for (const how of ["run", "runWhileStopped"] as const)
+      test(`${how}, for ${web} with the further entries [${others}]`, async (t) => {
+        const options = `'rotate 9' create compress "olddir $PWD/log/old"`;
+        const config = `printf '%s\\n' "$PWD/log/pay.log $PWD/${web} {" ${options} '}' > config`;
+        const agent = await start(t, {
+          entries: ["log/pay.log", ...others].map((path) => ({ path })),
+          before: `mkdir -p log/old; ${config}; echo pay > log/pay.log; echo web > ${web}`,
+        });
+        await agent[how](
+          [":", "echo pay2 >> log/pay.log", `echo web2 >> ${web}`, logrotate].join("; sleep 0.03; "),
+        );
+        const lines = ["pay", "pay2", ...(others.length > 0 ? ["web", "web2"] : [])];
+        assert.deepEqual([agent.lines().toSorted(), agent.losses()], [lines, []]);
+      });
 });
 
 test("an archive from before the entry is not taken for the late writes to an empty rotated file", async (t) => {

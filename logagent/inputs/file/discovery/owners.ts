@@ -5,6 +5,7 @@ import {
   activePathsAbove,
   activePathsOf,
   isCompressedName,
+  pathsBeforeBackup,
   possibleFormerPaths,
   unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -265,9 +266,10 @@ export class PathOwners {
     return this.#order.get(this.ownerOf(path) ?? EXCLUDED);
   }
 
-  /** The earlier entries of any sink whose log an entry's file may be: before a rotation, or once a link is switched. */
+  /** The earlier entries of any sink whose log an entry's file may be: before a rotation or a backup, or once a link is switched. */
   earlierOwnersOf(entry: string, path: string): readonly OwnerConfig[] {
-    const paths = [path, ...this.formerLogsOf(entry, path)].flatMap((one) => [
+    const logs = pathsBeforeBackup(path).flatMap((one) => [one, ...this.formerLogsOf(entry, one)]);
+    const paths = logs.flatMap((one) => [
       ...this.#aliases.of(one),
       ...this.#aliases.throughSwitchedLinks(one),
     ]);

@@ -384,7 +384,13 @@ export class MissedFiles {
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
-  #isOfOtherLog({ path }: NamedFile, { path: logPath, target, last, active }: History): boolean {
+  #isOfOtherLog(
+    { path }: NamedFile,
+    { path: logPath, target, last, active, isNamingKnown }: History,
+  ): boolean {
+    // A tool that rotates `app.log` to `old/app.log.1.gz` does not also rotate it to `old/web.log.1.gz`.
+    const hasRotatedName = unambiguousActivePaths(uncompressedPath(path)).length > 0;
+    if (isNamingKnown && target === undefined && hasRotatedName && !hasStem(path, logPath)) return true;
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
     const logsOf = (one: string) => [

@@ -188,7 +188,8 @@ function isCopyOf(log: string, file: NamedFile, context: SourceContext): boolean
   return stats !== undefined && isCopyOfActive(file, { path: log, stats }, context);
 }
 
-function hasBytesOf(stream: Checkpoint, file: NamedFile | string, context: SourceContext): boolean {
+/** Whether the file has the stream's acknowledged bytes. */
+export function hasBytesOf(stream: Checkpoint, file: NamedFile | string, context: SourceContext): boolean {
   const known = acknowledgedPart(stream);
   return context.peek(file, ({ fd, stats }) => continues(known, contentOf(fd, Number(stats.size)))) === true;
 }

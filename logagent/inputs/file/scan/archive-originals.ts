@@ -16,6 +16,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { matchesCheckpoint, matchesOpenFile } from "../rotation/match-copy.ts";
+import { hasBytesOf } from "../rotation/other-entries.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import type { SourceContext } from "../task/context.ts";
 
@@ -80,7 +81,9 @@ export class ArchiveOriginals {
         ? { kind: "followed", isShipped: true }
         : { kind: "finished", checkpoint: shipped };
     if (this.#isBesideFollowedFile(archive)) return { kind: "followed", isShipped: false };
-    const mayReachEnd = (one: Checkpoint) => one.seen === size || !isAtItsPath(one);
+    // The stream's task may not have noticed a truncation yet.
+    const mayReachEnd = (one: Checkpoint) =>
+      one.seen === size || !isAtItsPath(one) || !hasBytesOf(one, one.path, this.#context);
     return { kind: fitting.filter(isFollowed).some(mayReachEnd) ? "undecided" : "none" };
   }
 
