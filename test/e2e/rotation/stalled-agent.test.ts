@@ -1148,6 +1148,21 @@ suite("a catch-all entry", () => {
   });
 });
 
+suite("logrotate's renamecopy repeats no line of a log that is written again much later", () => {
+  const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' renamecopy '}' > config`;
+  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  for (const paths of [["pay.log"], ["pay.log", "*"]])
+    test(`with the entries [${paths}]`, async (t) => {
+      const entries = paths.map((path) => ({ path: `log/${path}` }));
+      const agent = await start(t, { entries, before: `mkdir log; ${config}; echo 0 > log/pay.log` });
+      for (const line of [1, 2]) {
+        await agent.run(`sleep 0.03; ${logrotate}`, { polls: 90 });
+        await agent.run(`sleep 0.03; echo ${line} >> log/pay.log`);
+      }
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "1", "2"], []]);
+    });
+});
+
 suite("another log's archive in a shared olddir is no possible loss", () => {
   const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
   for (const [web, ...others] of [["log/web.log"], ["log/web.log", "log/*.log"], ["web.log"]])

@@ -58,13 +58,15 @@ export function needsArchive(place: PlaceOrFd | undefined): boolean {
   return place?.kind === "open" && place.isAtRisk;
 }
 
-/** Whether the stream's file is open, and was deleted at its log's path instead of being rotated. */
+/** Whether the stream's file is open, and was deleted at its log's path instead of being rotated. `renamecopy` first adds `.tmp`. */
 export function isDeletedLog(
   checkpoint: Checkpoint,
   place: PlaceOrFd | undefined,
 ): place is Extract<PlaceOrFd, { kind: "open" }> {
   const isDeleted = place?.kind === "open" && place.isDeleted && wasAtPath(checkpoint);
-  return isDeleted && wasDeletedAt(place.fd, checkpoint.path);
+  return (
+    isDeleted && [checkpoint.path, `${checkpoint.path}.tmp`].some((path) => wasDeletedAt(place.fd, path))
+  );
 }
 
 /** The current name of the stream's file, if it has one. */
