@@ -19,7 +19,7 @@ export type Segment =
   | { readonly kind: "any-depth" };
 
 /** Limits brace expansion, which could otherwise turn a 4 KiB pattern into millions. */
-const EXPANSIONS_MAX = 64;
+export const EXPANSIONS_MAX = 64;
 
 /**
  * Compiles an absolute pattern into one Glob per brace expansion. Supports `*`, `?`, `[a-z]` and `[!a-z]` within a

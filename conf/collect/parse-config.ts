@@ -80,6 +80,8 @@ export interface ParseOptions {
   readonly isStored?: boolean;
 }
 
+type MergeOptions = ParseOptions & { readonly variables?: Variables };
+
 /** Parses a collect config. If any entry is invalid, rejects the whole list with CollectConfigError. */
 export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}): CollectConfig {
   return checkList(mergeLists([{ group: undefined, entries: readEntries(value) }]), options);
@@ -88,7 +90,7 @@ export function parseCollectConfig(value: Uint8Array, options: ParseOptions = {}
 /** Merges and parses a host's own list and its groups' lists, given in order of precedence. */
 export function parseLists(
   lists: readonly { readonly group: string | undefined; readonly value: Uint8Array }[],
-  options: ParseOptions & { readonly variables?: Variables } = {},
+  options: MergeOptions = {},
 ): MergedConfig {
   const written = lists.map(({ group, value }): RawList => ({ group, entries: readEntries(value, group) }));
   const merged = mergeLists(written, options.variables);
@@ -96,7 +98,10 @@ export function parseLists(
   return { entries, warnings: [...warnings, ...unusedOffWarnings(merged)], merged };
 }
 
-function checkList(merged: MergedList, { checks = [], isStored = false }: ParseOptions): CollectConfig {
+function checkList(
+  merged: MergedList,
+  { checks = [], isStored = false, variables }: MergeOptions,
+): CollectConfig {
   if (merged.entries.length > ENTRIES_MAX) {
     throw badList(`it has ${merged.entries.length} entries, expected at most ${ENTRIES_MAX}`);
   }
@@ -128,7 +133,7 @@ function checkList(merged: MergedList, { checks = [], isStored = false }: ParseO
   const entries = read.flatMap(({ entry }) => entry ?? []);
   return {
     entries,
-    warnings: [...read.flatMap((one) => one.warnings), ...lostRedactionWarnings(merged, entries)],
+    warnings: [...read.flatMap((one) => one.warnings), ...lostRedactionWarnings(merged, entries, variables)],
   };
 }
 

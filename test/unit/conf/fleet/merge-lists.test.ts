@@ -121,10 +121,10 @@ suite("parseLists()", () => {
 
   test("warns if another entry ships the files of a disabled entry without its redaction", () => {
     const redact = [{ pattern: "secret" }];
-    for (const path of ["/logs/pay.log", "/logs/pay/*.log"]) {
+    for (const path of ["/logs/pay.log", "/logs/pay/*.log", "/logs/{pay,card}.log", "/logs/pay[0-9].log"]) {
       const warningsWith = (catchAll: object) =>
         [
-          { own: [off(path)], web: [{ ...on(path), redact }, catchAll] },
+          { own: [off(path)], eu: [{ ...on(path), redact }], web: [{ ...on(path), redact }, catchAll] },
           { own: [{ ...on(path), redact, off: true }, catchAll] },
         ].flatMap((lists) => parsed(lists).warnings);
       const warning = `"${path}" is disabled, so the entry "/logs/**" ships its files without their redaction: add them to that entry's excludePaths`;
