@@ -162,10 +162,10 @@ export function activePathsAbove(path: string): readonly string[] {
   return above === undefined ? [] : unambiguousActivePaths(above);
 }
 
-/** The paths that a file may be a backup of: `app.log` for `app.log~`, `app.log.~1~` and `old/app.log`. The first is its own. */
+/** The paths that a file may be a backup of: `app.log` for `app.log~`, `app.log.~1~` and `old/app.log`. */
 export function pathsBeforeBackup(path: string): readonly string[] {
-  const paths = [path, path.replace(/(?:\.~\d+)?~$/, "")];
-  return [...new Set([...paths, ...paths.flatMap((one) => pathAbove(one) ?? [])])];
+  const plain = uncompressedPath(path).replace(/(?:\.~\d+)?~$/, "");
+  return [plain, pathAbove(plain) ?? path].filter((one) => one !== path);
 }
 
 /** The same name in the parent directory, if the file's directory is named like an `olddir`. */

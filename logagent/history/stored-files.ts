@@ -82,11 +82,17 @@ export async function listCandidates(
   for (const checkpoint of known)
     for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
+  const byPath = Map.groupBy(known, ({ path }) => path);
   const listing = await listGenerations(context, known, { ...options, includesShared: true });
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
-    const ofLog = [file.logPath, ...withLowerCounters(file.logPath)].flatMap((log) => byLog.get(log) ?? []);
+    const ofLog = [
+      ...(byLog.get(file.logPath) ?? []),
+      ...[...withLowerCounters(file.logPath), ...activePathsOf(file.logPath)].flatMap(
+        (path) => byPath.get(path) ?? [],
+      ),
+    ];
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];

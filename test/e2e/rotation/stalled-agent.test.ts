@@ -1013,6 +1013,12 @@ suite("a catch-all entry", () => {
       assert.deepEqual(agent.lines().toSorted(), ["old", "password=web"]);
     });
 
+  test("is not an entry for a directory of backup logs, which gets no masks from one for its parent", async (t) => {
+    const entries = [{ path: "log/*.log", redact }, { path: "log/db-backup/*.log" }];
+    const before = `mkdir -p log/db-backup; ${write(0, "log/db-backup/job.log")}`;
+    assert.deepEqual((await start(t, { entries, before })).lines(), ["password=0"]);
+  });
+
   test("with archives leaves the compressed copy of a copytruncate to the log's entry", async (t) => {
     const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' copytruncate compress '}' > config`;
     const agent = await start(t, {
@@ -1165,7 +1171,12 @@ suite("logrotate's renamecopy repeats no line of a log that is written again muc
 
 suite("another log's archive in a shared olddir is no possible loss", () => {
   const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
-  for (const [web, ...others] of [["log/web.log"], ["log/web.log", "log/*.log"], ["web.log"]])
+  for (const [web, ...others] of [
+    ["log/web.log"],
+    ["log/web.log", "log/*.log"],
+    ["log/pay-api.log"],
+    ["web.log"],
+  ])
     for (const how of ["run", "runWhileStopped"] as const)
       test(`${how}, for ${web} with the further entries [${others}]`, async (t) => {
         const options = `'rotate 9' create compress "olddir $PWD/log/old"`;
@@ -1181,6 +1192,15 @@ suite("another log's archive in a shared olddir is no possible loss", () => {
         assert.deepEqual([agent.lines().toSorted(), agent.losses()], [lines, []]);
       });
 });
+
+for (const name of ["incident-20270101.log", "crash.1", "old/incident-20270101.log.gz"])
+  test(`an unseen log that is saved as ${name} after an ordinary rotation is a possible loss`, async (t) => {
+    const agent = await start(t, { entries: [{ path: "a.log" }], before: "mkdir old; echo 0 > a.log" });
+    const save = name.endsWith(".gz") ? `gzip a.log; mv a.log.gz ${name}` : `mv a.log ${name}`;
+    const steps = [":", "mv a.log a.log.1", "echo 1 > a.log", save, "echo 2 > a.log"];
+    await agent.runWhileStopped(steps.join("; sleep 0.03; "));
+    assert.deepEqual([agent.lines(), agent.lostPaths()], [["0", "2"], ["a.log"]]);
+  });
 
 test("an archive from before the entry is not taken for the late writes to an empty rotated file", async (t) => {
   const old = "echo old | gzip > a.log.2.gz; touch -d '5 days ago' a.log.2.gz";

@@ -268,7 +268,8 @@ export class PathOwners {
 
   /** The earlier entries of any sink whose log an entry's file may be: before a rotation or a backup, or once a link is switched. */
   earlierOwnersOf(entry: string, path: string): readonly OwnerConfig[] {
-    const logs = pathsBeforeBackup(path).flatMap((one) => [one, ...this.formerLogsOf(entry, one)]);
+    const originals = pathsBeforeBackup(path).filter((one) => this.matchesAnyAlias(entry, one));
+    const logs = [path, ...originals].flatMap((one) => [one, ...this.formerLogsOf(entry, one)]);
     const paths = logs.flatMap((one) => [
       ...this.#aliases.of(one),
       ...this.#aliases.throughSwitchedLinks(one),

@@ -7,6 +7,7 @@ import {
   isCompressedName,
   isDate,
   isNamedAfter,
+  unambiguousActiveNames,
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -384,13 +385,9 @@ export class MissedFiles {
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
-  #isOfOtherLog(
-    { path }: NamedFile,
-    { path: logPath, target, last, active, isNamingKnown }: History,
-  ): boolean {
-    // A tool that rotates `app.log` to `old/app.log.1.gz` does not also rotate it to `old/web.log.1.gz`.
-    const hasRotatedName = unambiguousActivePaths(uncompressedPath(path)).length > 0;
-    if (isNamingKnown && target === undefined && hasRotatedName && !hasStem(path, logPath)) return true;
+  #isOfOtherLog({ path }: NamedFile, history: History): boolean {
+    const { path: logPath, target, last, active } = history;
+    if (this.#search.context.entry.rotated === undefined && isInSharedOlddir(path, history)) return true;
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
     const logsOf = (one: string) => [
@@ -507,6 +504,16 @@ function intervalOfFile(file: NamedFile): Interval {
 
 function between(fromNs: bigint, toNs: bigint): Interval {
   return { fromMs: msOf(fromNs), toMs: msOf(toNs) };
+}
+
+/** Whether it is another log's archive. A tool that rotates `app.log` to `old/app.log.1.gz` does not also rotate it to `old/web.log.1.gz`. */
+function isInSharedOlddir(path: string, { path: logPath, target, isNamingKnown }: History): boolean {
+  if (!isNamingKnown || target !== undefined || !isCompressedName(path)) return false;
+  if (dirname(path) === dirname(logPath) || isNamedAfter(path, { log: logPath })) return false;
+  // Someone may have saved this log as `incident-20270101.log`.
+  return unambiguousActiveNames(basename(uncompressedPath(path))).some(
+    (log) => basename(path).startsWith(log) || statOf(join(dirname(logPath), log)) !== undefined,
+  );
 }
 
 /** Whether a file's name contains the log's, or differs from that of the symlink's target only in its suffix. */
