@@ -1344,3 +1344,10 @@ test("the archive of an older copy does not hide that an emptied log was written
     barriers: "urgent",
     ops: [copytruncate, poll, stop, append, { op: "delete" }, { op: "compress", file: 1 }],
   }));
+
+test("the renumbered copy of its successor does not stand for a log that was moved out of sight", () =>
+  assertHolds({
+    barriers: "urgent",
+    inotify: { wakes: "after the poll", isFlat: true },
+    ops: [poll, append, { op: "rename", to: "old/moved" }, append, copytruncate, rotate],
+  }));

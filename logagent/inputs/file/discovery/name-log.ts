@@ -74,6 +74,8 @@ export class NameLog {
   readonly #departed = new Map<string, Set<TrackedFile>>();
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
+  /** The first half of the last rename. */
+  #lastMovedFrom: { readonly cookie: number; readonly path: string } | undefined;
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
   #completeSinceMs = new Map<string, number>();
 
@@ -224,6 +226,7 @@ export class NameLog {
       file.lastEvent = this.events;
     }
     if (isTemporaryName(from)) this.#atomicWrite = cookie;
+    this.#lastMovedFrom = { cookie, path: from };
   }
 
   #endRename(to: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
@@ -235,7 +238,8 @@ export class NameLog {
     if (replaced?.logPath === to && isVersion) this.remove(replaced);
     else this.#delete(to);
     const followed = files.filter((file) => this.#files.has(file));
-    if (followed.length === 0 && !isFolder) this.#track(to, "renamed");
+    const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
+    if (followed.length === 0 && !isFolder) this.#track(to, "renamed", source);
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));
   }
 
@@ -254,11 +258,12 @@ export class NameLog {
     if (file.arrival === "created") file.arrival = "renamed";
   }
 
-  #track(path: string, arrival: TrackedFile["arrival"]): TrackedFile | undefined {
-    // A file that is created beside a departed log's successor may be a copy of that successor.
+  #track(path: string, arrival: TrackedFile["arrival"], renamedFrom = ""): TrackedFile | undefined {
+    // A file that is created beside a departed log's successor may be a copy of that successor. A renumbered file was here before.
     if (this.#departed.size > 0 && arrival !== "earlier")
       for (const log of formerPaths(path))
-        if (arrival === "renamed" || !this.#byPath.has(log)) this.#departed.delete(log);
+        if (arrival === "renamed" ? !formerPaths(renamedFrom).includes(log) : !this.#byPath.has(log))
+          this.#departed.delete(log);
     if (isCompressedName(path)) {
       this.#noteArchive(path, arrival);
       return undefined;
