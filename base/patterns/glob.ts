@@ -98,6 +98,16 @@ export class GlobError extends CodedError<"EGLOB"> {
   }
 }
 
+/** Returns a GlobError instead of throwing it. */
+export function orGlobError<T>(compile: () => T): T | GlobError {
+  try {
+    return compile();
+  } catch (error) {
+    if (error instanceof GlobError) return error;
+    throw error;
+  }
+}
+
 function compilePlain(pattern: string, plain: string, dot: boolean): Glob {
   const segments: Segment[] = [];
   for (const part of plain.split("/").slice(1)) {

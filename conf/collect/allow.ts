@@ -2,7 +2,8 @@ import {
   compileGlob,
   containsSegment,
   type Glob,
-  GlobError,
+  type GlobError,
+  orGlobError,
   type Segment,
 } from "../../base/patterns/glob.ts";
 
@@ -31,14 +32,10 @@ export function compileAllowed(
     covers(outer.segments, inner.segments, comparesWildcards ? containsSegment : releasedRule(outer, inner));
   return {
     patterns,
-    covers(pattern) {
-      try {
-        return compileGlob(pattern).every((inner) => allowed.some((outer) => isInside(outer, inner)));
-      } catch (error) {
-        if (error instanceof GlobError) return error;
-        throw error;
-      }
-    },
+    covers: (pattern) =>
+      orGlobError(() =>
+        compileGlob(pattern).every((inner) => allowed.some((outer) => isInside(outer, inner))),
+      ),
   };
 }
 

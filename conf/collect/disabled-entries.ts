@@ -5,6 +5,7 @@ import {
   expandBraces,
   GlobError,
   matchesAny,
+  orGlobError,
 } from "../../base/patterns/glob.ts";
 import { type MergedList, pathValues } from "../fleet/merge-lists.ts";
 import { type Entry, type FileEntry, isFileEntry } from "./entry.ts";
@@ -30,7 +31,9 @@ export function lostRedactionWarnings(
   const warnings = disabled.flatMap(({ path, redact }) => {
     const isKept = (entry: FileEntry) =>
       redact.every((rule) => entry.redact.some((own) => isDeepStrictEqual(own, rule)));
-    return unlessInvalid(() => expandBraces(resolve(path), EXPANSIONS_MAX), [])
+    const patterns = orGlobError(() => expandBraces(resolve(path), EXPANSIONS_MAX));
+    if (patterns instanceof GlobError) return [];
+    return patterns
       .flatMap((pattern) => owners.find(({ selects }) => selects(pattern))?.entry ?? [])
       .filter((entry) => !isKept(entry))
       .map(
@@ -43,24 +46,13 @@ export function lostRedactionWarnings(
 
 /** A pattern stands for its files, because a wider pattern also matches its wildcards. */
 function selectorOf(entry: FileEntry, resolve: (pattern: string) => string): (pattern: string) => boolean {
-  return unlessInvalid(
-    () => {
-      const excludePaths = entry.excludePaths.map(resolve);
-      const [globs, excluded] = [compileGlob(resolve(entry.path)), excludedPaths({ excludePaths })];
-      const excludedAsIs = new Set(excludePaths.flatMap((one) => expandBraces(one, EXPANSIONS_MAX)));
-      return (pattern) =>
-        matchesAny(globs, pattern) && !excludedAsIs.has(pattern) && excluded?.has(pattern) !== true;
-    },
-    (_: string) => false,
-  );
-}
-
-/** Another check reports an invalid pattern. */
-function unlessInvalid<T>(compute: () => T, fallback: T): T {
-  try {
-    return compute();
-  } catch (error) {
-    if (error instanceof GlobError) return fallback;
-    throw error;
-  }
+  const selects = orGlobError(() => {
+    const excludePaths = entry.excludePaths.map(resolve);
+    const [globs, excluded] = [compileGlob(resolve(entry.path)), excludedPaths({ excludePaths })];
+    const excludedAsIs = new Set(excludePaths.flatMap((one) => expandBraces(one, EXPANSIONS_MAX)));
+    return (pattern: string) =>
+      matchesAny(globs, pattern) && !excludedAsIs.has(pattern) && excluded?.has(pattern) !== true;
+  });
+  // Another check reports an invalid pattern.
+  return selects instanceof GlobError ? () => false : selects;
 }

@@ -1,4 +1,4 @@
-import { compileGlob, type Glob, GlobError } from "../../base/patterns/glob.ts";
+import { compileGlob, type Glob, GlobError, orGlobError } from "../../base/patterns/glob.ts";
 import { positionsTopicRefusal } from "../agent/transactions.ts";
 import { shownValue } from "../schema/field-issues.ts";
 import { compileAllowed } from "./allow.ts";
@@ -126,9 +126,9 @@ export const excludedPatterns: EntryCheck = (entry) => {
   const warnings: string[] = [];
   for (const [index, pattern] of entry.excludePaths.entries()) {
     const name = `excludePaths[${index}] is ${shownValue(pattern)}`;
-    const compiled = compiledOr(() => compileExcluded(pattern));
+    const compiled = orGlobError(() => compileExcluded(pattern));
     if (compiled instanceof GlobError) return { refusal: `${name}: ${compiled.why}` };
-    const paths = compiledOr(() => compileGlob(entry.path));
+    const paths = orGlobError(() => compileGlob(entry.path));
     // Another check reports an invalid path.
     if (paths instanceof GlobError) return {};
     if (!paths.some((path) => compiled.some((excluded) => mayOverlap(path, excluded)))) {
@@ -139,15 +139,6 @@ export const excludedPatterns: EntryCheck = (entry) => {
   }
   return { warnings };
 };
-
-function compiledOr(compile: () => readonly Glob[]): readonly Glob[] | GlobError {
-  try {
-    return compile();
-  } catch (error) {
-    if (error instanceof GlobError) return error;
-    throw error;
-  }
-}
 
 function mayOverlap({ literalPrefix: a }: Glob, { literalPrefix: b }: Glob): boolean {
   return a.startsWith(b) || b.startsWith(a);
