@@ -480,8 +480,9 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
     // A catch-all entry doesn't search for the archives of another entry's log.
-    const mayHaveArchive = findings.archivedPaths.has(path) || owners.logsBehindCatchAll(path).length > 0;
-    const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive);
+    const mayHaveArchive = () =>
+      findings.archivedPaths.has(path) || owners.logsBehindCatchAll(path).length > 0;
+    const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive());
     return (
       newer >= FINISHED_KEPT_MAX ||
       (!isNeeded && archiveKey === undefined && checkpoint.mayHaveWriter !== true)
