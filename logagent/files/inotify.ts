@@ -31,7 +31,7 @@ export interface Inotify {
    * that are removed or replaced in it: a deleted directory raises no event of its own while one of its files is open.
    */
   watchMove(folder: string, options: { readonly isParent: boolean }): Added;
-  /** Reports the next change of an open file, and then ends. */
+  /** Reports the next write, truncation or rename of an open file, and then ends. It outlasts a `touch`, a `chmod` and a deletion. */
   watchOnce(fd: number): Added;
   remove(watch: number): void;
   /** Takes all queued events, oldest first. */
@@ -43,7 +43,6 @@ export interface Inotify {
 
 const IN = {
   MODIFY: 0x2,
-  ATTRIB: 0x4,
   MOVED_FROM: 0x40,
   MOVED_TO: 0x80,
   CREATE: 0x100,
@@ -93,7 +92,7 @@ export async function openInotify(): Promise<Inotify> {
     watchNames: (folder) => add(folder, NAMES | IN.MOVE_SELF | IN.ONLYDIR),
     watchMove: (folder, { isParent }) =>
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
-    watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.ATTRIB | IN.MOVE_SELF | IN.ONESHOT),
+    watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];

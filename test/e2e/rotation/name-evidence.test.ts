@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { basename } from "node:path";
 import { suite, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { KERNEL_TICK_MS } from "../../../logagent/files/times.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
@@ -198,4 +200,31 @@ test("a new directory is scanned at once if an exclusion matches its name, but n
   const agent = await start(t, ["*/*.log"], "mkdir a; echo 1 > a/a.log");
   await agent.run("mkdir b.skip; echo 2 > b.skip/b.log");
   assert.deepEqual(agent.linesByEntry(), [2]);
+});
+
+suite("a quiet log gets a new mtime", () => {
+  async function lostAfter(t: TestContext, command: string, before = "echo OK > a.log") {
+    const agent = await start(t, ["*.log"], before);
+    await sleep(2 * KERNEL_TICK_MS);
+    for (const one of [":", command, ":", ":", ":"]) await agent.run(one);
+    assert.deepEqual(agent.linesByEntry(), [1]);
+    return agent.lost();
+  }
+
+  for (const command of [
+    "touch a.log",
+    "touch a.log; chmod 640 a.log; touch a.log",
+    "touch -d '1 sec' a.log",
+  ])
+    test(`${command} is no loss`, async (t) => assert.deepEqual(await lostAfter(t, command), []));
+
+  for (const command of [
+    "touch a.log; echo OK > a.log",
+    "echo OK > a.log; touch a.log",
+    "chmod 640 a.log; echo OK > a.log",
+    // As after a write through mmap, there is a new mtime and no event.
+    `${process.execPath} -e "fs.utimesSync('a.log', 1, new Date())"`,
+  ])
+    test(`${command} is a possible loss`, async (t) =>
+      assert.deepEqual(await lostAfter(t, command), ["a.log"]));
 });

@@ -157,6 +157,9 @@ export class FileOperations {
         world[op.op](path, to);
         break;
       }
+      case "touch":
+        world.touch(inode);
+        break;
       case "preallocate":
         world.preallocate(inode, (op.blocks ?? 1) * BLOCK_BYTES);
         break;

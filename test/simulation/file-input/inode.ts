@@ -9,6 +9,8 @@ export interface Inode {
   ino: bigint;
   /** 0n if the file system has no creation times. */
   btimeNs: bigint;
+  /** Set by a `touch`. Reads don't change it. */
+  atimeNs?: bigint;
   mtimeNs: bigint;
   ctimeNs: bigint;
   content: Content;

@@ -66,7 +66,7 @@ export class ModelInotify implements Inotify {
     this.#revealed.taskEnded();
   }
 
-  readonly #onChange = ({ inode, from, to, isFolder = false }: DiskChange): void => {
+  readonly #onChange = ({ inode, from, to, isFolder = false, isAttribute }: DiskChange): void => {
     const isRename = from !== undefined && to !== undefined;
     const cookie = isRename ? ++this.#lastCookie : 0;
     const halves = [
@@ -85,7 +85,7 @@ export class ModelInotify implements Inotify {
     if (inode === undefined) return;
     if (to !== undefined)
       this.#revealed.named(inode, { by: this, isRename, isQueued: !queued.includes(false) });
-    this.#end(inode);
+    if (isAttribute !== true) this.#end(inode);
   };
 
   #add(watched: string | Inode): number {

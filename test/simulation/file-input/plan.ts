@@ -141,7 +141,7 @@ export function catchAllScenarioOf(seed: number, delivery: Settings["delivery"])
   }
 }
 
-/** The supported scenario of a seed with inotify, and with a few short-lived logs that only its events reveal. */
+/** The supported scenario of a seed with inotify, a few short-lived logs that only its events reveal, and some `touch`. */
 export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = scenarioOf(seed, delivery);
   const rng = new Rng(seed + VARIANT_SEED_OFFSET);
@@ -162,7 +162,15 @@ export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]):
     return [{ op: "append", log }, ...(rng.chance(0.3) ? [race] : end), op];
   });
   const size = rng.chance(0.3) && { isLarge: true };
-  return withinSupportedConditions({ ...scenario, inotify: { ...inotify, ...size }, ops });
+  const touched = ops.flatMap((op): Operation[] => {
+    if ((op.op !== "append" && op.op !== "truncate") || !rng.chance(0.05)) return [op];
+    const touch = { op: "touch", ...(op.log !== undefined && { log: op.log }) } as const;
+    return rng.pick([
+      [touch, op],
+      [op, touch],
+    ]);
+  });
+  return withinSupportedConditions({ ...scenario, inotify: { ...inotify, ...size }, ops: touched });
 }
 
 /** The supported scenario of a seed, with an idle hour before some of the changes that replace a log. */

@@ -161,6 +161,7 @@ export type FileOperation =
   | Op<"move back", AtLog & AtRotated>
   | Op<"compress", AtRotated & { zstd: boolean }>
   | Op<"shred", AtRotated>
+  | Op<"touch", AtLog>
   | Op<"preallocate", AtLog & { blocks: number }>
   | Op<"copy up", { keepsIno: boolean }>
   /** Another program appends to a file of its own. */
@@ -190,6 +191,7 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   "move back": true,
   compress: true,
   shred: true,
+  touch: true,
   preallocate: true,
   "copy up": true,
   "append to foreign": true,

@@ -23,10 +23,16 @@ export function showAsWorld(
   return inode;
 }
 
-function show(stats: BigIntStats | Stats, { ino, btimeNs, mtimeNs, ctimeNs }: Inode): void {
+function show(stats: BigIntStats | Stats, { ino, btimeNs, atimeNs = 0n, mtimeNs, ctimeNs }: Inode): void {
   if (typeof stats.ino === "bigint")
     Object.assign(stats, { ino, birthtimeNs: btimeNs, mtimeNs, ctimeNs, mtimeMs: mtimeNs / NS_PER_MS });
-  else Object.assign(stats, { ino: Number(ino), mtimeMs: msOf(mtimeNs), ctimeMs: msOf(ctimeNs) });
+  else
+    Object.assign(stats, {
+      ino: Number(ino),
+      atimeMs: msOf(atimeNs),
+      mtimeMs: msOf(mtimeNs),
+      ctimeMs: msOf(ctimeNs),
+    });
 }
 
 /** Rounds as Node does for `Stats.mtimeMs`. */

@@ -17,6 +17,7 @@ const STEPS: Readonly<Record<Operation["op"], boolean>> = {
   "append to rotated": true,
   "append to foreign": true,
   preallocate: true,
+  touch: true,
   rotate: true,
   copytruncate: true,
   compress: true,

@@ -84,6 +84,7 @@ export class UnobservedChanges {
       const wasLeft = this.#lastPolled.has(log) && world.at(log) === undefined;
       if (isUnknownName && wasLeft && !changed.some(({ pastPaths }) => pastPaths.has(log)))
         this.#logs.add(log);
+      if (op === "touch" && log === world.path(operation.log ?? DEFAULT_LOG)) this.#logs.add(log);
       if (!changed.some(isOfLog)) continue;
       const changes = [...(this.#sincePoll.get(log) ?? []), UNUSUAL_OPERATIONS.has(op) || !hasUsableTimes];
       this.#sincePoll.set(log, changes);

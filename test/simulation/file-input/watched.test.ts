@@ -478,3 +478,24 @@ test("a file from before the first scan does not stand for one that was rotated 
       ],
     });
 });
+
+const touch = { op: "touch" } as const;
+const quiet = [...shipped, { op: "poll", ms: 6_000 }, poll] as const;
+
+test("a touch of a watched log is no loss, also before a stop", async () => {
+  for (const next of [{ op: "poll", ms: 20_000 }, stop] as const)
+    await assertHolds(
+      { inotify: {}, barriers: "periodic", ops: [...quiet, touch, next] },
+      { isLossless: true },
+    );
+});
+
+test("a touch does not hide that a log was overwritten with the same lines", async () => {
+  const rewrite = { op: "truncate", repeat: true } as const;
+  for (const steps of [
+    [touch, rewrite],
+    [rewrite, touch],
+    [rewrite, poll, touch],
+  ])
+    await assertHolds({ inotify: {}, pauseMs: 0, barriers: "periodic", ops: [...quiet, ...steps] });
+});

@@ -38,6 +38,8 @@ export interface DiskChange {
   readonly from?: string;
   readonly to?: string;
   readonly isFolder?: boolean;
+  /** Only the file's times or its link count have changed. */
+  readonly isAttribute?: boolean;
 }
 
 /** The simulated disk: real files in a temporary folder, with simulated inode numbers and times, and every byte ever written. */
@@ -207,6 +209,11 @@ export class World {
     inode.ctimeNs = this.#nowNs();
   }
 
+  touch(inode: Inode): void {
+    this.#notify({ inode, isAttribute: true });
+    inode.atimeNs = inode.mtimeNs = inode.ctimeNs = this.#nowNs();
+  }
+
   /** Like `cp`, which writes into a file that is already at the path. */
   copy(inode: Inode, path: string): void {
     this.#copy(inode, path, "copy", inode.content.bytes);
@@ -261,7 +268,7 @@ export class World {
     this.#namesChanged(from);
     this.#addName(inode, to);
     this.#notify({ inode, from, to });
-    this.#notify({ inode: replaced });
+    this.#notify({ inode: replaced, isAttribute: true });
     this.forgetGone();
   }
 
@@ -270,14 +277,14 @@ export class World {
     if (inode === undefined) return;
     real.linkSync(from, to);
     this.#addName(inode, to);
-    this.#notify({ inode, to });
+    this.#notify({ inode, to, isAttribute: true });
   }
 
   unlink(path: string): void {
     const inode = this.at(path);
     if (inode === undefined) return;
     real.unlinkSync(path);
-    this.#notify({ inode, from: path });
+    this.#notify({ inode, from: path, isAttribute: true });
     this.#namesChanged(path);
     inode.paths.delete(path);
     inode.ctimeNs = this.#nowNs();

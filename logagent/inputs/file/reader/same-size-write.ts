@@ -1,5 +1,5 @@
 // `job > app.log` with the same output as last time changes only the mtime. So does `touch`, which must not resend a log.
-// The agent reports a possible loss for both.
+// The agent reports a possible loss for both, unless the file's watch shows that nothing was written.
 
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
@@ -29,7 +29,13 @@ export function checkPolledWrite(file: OpenFile, nowMs: number, streams: Streams
   const stat = { size, mtimeMs };
   // A file that was rotated after the write has a later ctime. One that was touched after its rotation does not.
   const wasActive = () => stream.isActive || (!file.isDecompressed && wasRenamed(file.stamp()));
-  if (isSameSizeWrite(checkpoint, stat, streams.context) && wasActive() && !awaitsFill(file, nowMs)) {
+  const isTouch = () => file.hasTimesOfTouch && streams.watched.rulesOutWrite(file);
+  if (
+    isSameSizeWrite(checkpoint, stat, streams.context) &&
+    wasActive() &&
+    !awaitsFill(file, nowMs) &&
+    !isTouch()
+  ) {
     if (nowMs - getOrCompute(unsettledSinceMs, checkpoint, () => nowMs) < WRITE_TAKES_MS) {
       file.recheck();
       return undefined;

@@ -1,4 +1,4 @@
-import { closeSync, fstatSync } from "node:fs";
+import { closeSync, fstatSync, type Stats } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { Appended } from "../../../files/appended.ts";
@@ -110,6 +110,8 @@ export class OpenFile implements DescriptorHolder {
   #polledAtMs = Number.NEGATIVE_INFINITY;
   #mtimeMs: number;
   #ctimeMs: number;
+  /** The last mtime that was seen together with an equal atime. The next read changes the atime. */
+  #touchedAtMs: number | undefined;
   #givesWaySinceMs: number | undefined;
   /** The task, and each read in progress. */
   readonly #references: { count: number };
@@ -177,6 +179,11 @@ export class OpenFile implements DescriptorHolder {
   /** Milliseconds since the Unix epoch. */
   get mtimeMs(): number {
     return this.#mtimeMs;
+  }
+
+  /** `touch` sets both times, and a write only the mtime. A write in the same kernel tick, or a `touch` after it, looks the same. */
+  get hasTimesOfTouch(): boolean {
+    return this.#mtimeMs === this.#touchedAtMs;
   }
 
   /** The end of the trailing zeros, if there are any. Text can replace them without changing the file's times. */
@@ -264,7 +271,7 @@ export class OpenFile implements DescriptorHolder {
 
   /** Throws what `fstat` throws. */
   poll(nowMs: number): Poll {
-    const stats = fstatSync(this.fd);
+    const stats = this.#stat();
     const sizeBefore = this.size;
     if (sizeBefore <= (this.stream.cursor?.readTo ?? 0)) this.unreadSinceMs = this.#polledAtMs;
     const sentTo = this.stream.cursor?.offset ?? 0;
@@ -315,6 +322,13 @@ export class OpenFile implements DescriptorHolder {
     }
   }
 
+  /** Whether its size or times show a write since the last poll. */
+  isWritten(): boolean {
+    const stats = unlessSystemError(() => this.#stat());
+    if (stats?.size !== this.#fileSize) return true;
+    return stats.mtimeMs !== this.#mtimeMs && stats.mtimeMs !== this.#touchedAtMs;
+  }
+
   /** Whether it has grown since the last poll. */
   hasGrown(): boolean {
     return (unlessSystemError(() => fstatSync(this.fd).size) ?? 0) > this.#fileSize;
@@ -340,6 +354,12 @@ export class OpenFile implements DescriptorHolder {
   release(): void {
     this.#references.count -= 1;
     if (this.#references.count === 0) closeSync(this.fd);
+  }
+
+  #stat(): Stats {
+    const stats = fstatSync(this.fd);
+    if (stats.atimeMs === stats.mtimeMs) this.#touchedAtMs = stats.mtimeMs;
+    return stats;
   }
 
   /** Undefined unless the file was read to its end before it grew. */

@@ -2,6 +2,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs } from "../registry/poll-schedule.ts";
+import type { WatchList } from "./watch-list.ts";
 
 /** A task with at least this many open files is wide: it takes the short cuts of ADR 11. With fewer they would save nothing. */
 export const WIDE_FILES_MIN = 256;
@@ -9,15 +10,10 @@ export const WIDE_FILES_MIN = 256;
 export const SWEEP_WATCHED_MS = 10_000;
 /** A quiet file is polled in full, and a wide task scans in full, at least this often. */
 export const IN_FULL_MS = 300_000;
-/** After a change that the kernel has not reported, no watch is trusted for this long. */
+/** After a write that the kernel has not reported, no watch is trusted for this long. */
 const DISTRUST_MS = 3_600_000;
 
-interface Watches {
-  /** Whether an event will report the file's next change. */
-  covers(file: OpenFile): boolean;
-  /** Handles the events that the kernel has queued. */
-  drain(): void;
-}
+type Watches = Pick<WatchList, "verify" | "rulesOutWrite">;
 
 /**
  * The files for which a poll would find nothing to do. A sweep only asks the kernel whether they have changed, and hands each one
@@ -56,7 +52,7 @@ export class QuietFiles {
 
   /** Leaves a file to its watch. Returns false if it has none that can be trusted, or has changed. */
   addWatched(file: OpenFile, nowMs: number): boolean {
-    if (nowMs < this.#distrustedUntilMs || !this.#watches.covers(file) || file.hasChanged()) return false;
+    if (nowMs < this.#distrustedUntilMs || !this.#watches.verify(file)) return false;
     this.#polled.delete(file);
     this.#watched.add(file);
     this.#watchedDueMs = Math.min(this.#watchedDueMs, nowMs + SWEEP_WATCHED_MS);
@@ -92,6 +88,14 @@ export class QuietFiles {
     for (const file of this.#watched) this.unwatch(file);
   }
 
+  /** Hands back a watched file that has changed. */
+  check(file: OpenFile): void {
+    if (!this.#watched.has(file) || !file.hasChanged()) return;
+    if (file.isWritten() && this.#watches.rulesOutWrite(file))
+      this.#distrustedUntilMs = this.#clock.monotonicMs() + DISTRUST_MS;
+    this.wake(file);
+  }
+
   async sweepDue(): Promise<void> {
     if (this.#clock.monotonicMs() >= this.#watchedDueMs) await this.#sweepWatched();
     await this.#sweepPolled(this.#sweptAtMs);
@@ -121,11 +125,7 @@ export class QuietFiles {
     const slice = new TimeSlice(this.#clock);
     this.#watchedDueMs = this.#watched.size > 0 ? nowMs + SWEEP_WATCHED_MS : Number.POSITIVE_INFINITY;
     for (const file of this.#watched) {
-      if (file.hasChanged()) {
-        this.#watches.drain();
-        if (this.#watched.has(file)) this.#distrustedUntilMs = nowMs + DISTRUST_MS;
-        this.wake(file);
-      }
+      this.check(file);
       if (slice.isOver) await slice.yieldTurn();
     }
     if (nowMs < this.#distrustedUntilMs) this.unwatchAll();

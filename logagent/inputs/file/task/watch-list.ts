@@ -56,6 +56,8 @@ export class WatchList {
   readonly #context: SourceContext;
   readonly #events: TaskWatches | undefined;
   readonly #files = new Map<OpenFile, FileWatch>();
+  /** The watches whose file was unchanged after they had started. */
+  readonly #verified = new WeakSet<object>();
   readonly #written = new Map<string, WrittenFolder>();
   /** The last argument of `folders`, and the part of it that gets watches. */
   #pattern: Readonly<Record<"all" | "admitted", ReadonlySet<string>>> | undefined;
@@ -107,14 +109,19 @@ export class WatchList {
       );
   }
 
-  /** Whether an event will report the file's next change. */
-  covers(file: OpenFile): boolean {
-    return this.isTrusted && this.#files.get(file)?.watcher !== undefined;
+  /** Whether an event will report any write since the file's last poll. */
+  verify(file: OpenFile): boolean {
+    const watcher = this.#files.get(file)?.watcher;
+    if (!this.isTrusted || watcher === undefined || file.hasChanged()) return false;
+    this.#verified.add(watcher);
+    return true;
   }
 
-  /** Handles the events that the kernel has queued. */
-  drain(): void {
+  /** Whether the file was verified, and no `write` or truncation has followed. A write through `mmap` raises no event. */
+  rulesOutWrite(file: OpenFile): boolean {
     this.#events?.drain();
+    const watcher = this.#files.get(file)?.watcher;
+    return watcher !== undefined && this.#verified.has(watcher);
   }
 
   /** Whether the file needs a watch of its own, and none is left. */
