@@ -36,6 +36,18 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
         }
     });
 
+  test("in a wide task, whose next scan is no search", () =>
+    assertHolds({
+      isWide: true,
+      barriers: "periodic",
+      ops: [
+        ...shipped,
+        { op: "poll", ms: 30_000 },
+        { ...append, log: "b.log" },
+        { ...noCreate, log: "b.log" },
+      ],
+    }));
+
   test("during the first scan after a crash, without creation times", () =>
     assertHolds({
       hasBirthTimes: false,

@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { hasChangedSince } from "../../../files/directory-cache.ts";
 import { PathSet } from "../../../files/path-set.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
@@ -275,6 +276,9 @@ export class ScanPlanner {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;
     const beganAtMs = deps.clock.monotonicMs();
+    // A scan without a search misses the rotated file of a log that has come and gone.
+    const searchedAtMs = (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS;
+    if (this.folders.values().some((folder) => hasChangedSince(folder, searchedAtMs))) return false;
     if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
     // The next search is due just before the periodic sweep, and so replaces it. Else each file would be asked twice.
     timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
