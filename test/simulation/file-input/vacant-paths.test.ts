@@ -11,6 +11,7 @@ const UNSEEN: Record<string, readonly Operation[]> = {
   "between two polls": [append, noCreate],
   "while no agent runs": [stop, append, noCreate],
   twice: [stop, append, noCreate, append, noCreate],
+  "and an empty log after it": [stop, append, rotate, { op: "wait", ms: 100 }, noCreate],
   "and compressed": [stop, append, noCreate, { op: "compress" }],
   "after a crash has lost its checkpoint": [append, { op: "crash", afterDiskCalls: 1 }, noCreate],
 };
