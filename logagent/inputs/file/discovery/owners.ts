@@ -16,7 +16,8 @@ import { POD_VOLUMES_FOLDER, readsVolumes, withLinkedPaths } from "../../../../c
 import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { type AliasGroup, FolderAliases } from "./folder-aliases.ts";
+import { FolderAliases } from "./folder-aliases.ts";
+import type { AliasGroup } from "./known-links.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Owner {
