@@ -96,9 +96,9 @@ export async function start(
       tasks.push(new TailTask(config()[0]!, deps, scheduler));
       await run(":");
     },
-    /** Hands the first task a barrier, and returns it with the logs that have not passed it. */
-    async watermark() {
-      const { source } = tasks[0]!;
+    /** Hands a task a barrier, and returns it with the logs that have not passed it. */
+    async watermark(task = 0) {
+      const { source } = tasks[task]!;
       const barrier = { wallMs: Date.now(), monotonicMs: fixture.clock.monotonicMs(), isUrgent: true };
       source.watermark(barrier);
       await run(":", { polls: 24 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
-import { catchAllScenarioOf } from "./plan.ts";
+import { catchAllScenarioOf, linkedScenarioOf } from "./plan.ts";
 import type { Scenario } from "./scenario.ts";
 import {
   ackAll,
@@ -95,10 +95,12 @@ for (const [name, scenario] of Object.entries(SCENARIOS))
 
 for (const delivery of ["at-least-once", "exactly-once"] as const)
   test(`${SEEDS} seeds pass, ${delivery} [slow]`, async () => {
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const outcome = await simulate(catchAllScenarioOf(seed, delivery));
-      if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
-    }
+    for (let seed = 1; seed <= SEEDS; seed += 1)
+      for (const generate of [catchAllScenarioOf, linkedScenarioOf]) {
+        const outcome = await simulate(generate(seed, delivery));
+        if (outcome.violation !== undefined)
+          assert.fail(`seed ${seed} of ${generate.name}\n${report(await shrink(outcome))}`);
+      }
   });
 
 knownFault(

@@ -141,6 +141,17 @@ export function catchAllScenarioOf(seed: number, delivery: Settings["delivery"])
   }
 }
 
+/** An ordinary, supported scenario in which a symlink has its own entry, and a catch-all entry matches its targets. */
+export function linkedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  for (let next = seed; ; next = rng.below(VARIANT_SEED_OFFSET)) {
+    const scenario = withinSupportedConditions(ordinaryScenarioOf(next, delivery));
+    if (scenario.glob !== SYMLINK) continue;
+    const inotify = seed % 2 === 1 && { inotify: {} };
+    return { ...scenario, ...inotify, glob: `{${SYMLINK},app/*.txt}`, firstEntry: SYMLINK };
+  }
+}
+
 /** The supported scenario of a seed with inotify, a few short-lived logs that only its events reveal, and some `touch`. */
 export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = scenarioOf(seed, delivery);

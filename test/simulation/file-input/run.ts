@@ -4,6 +4,7 @@ import { invariantOf } from "../../support/simulation/violation.ts";
 import {
   catchAllScenarioOf,
   idleScenarioOf,
+  linkedScenarioOf,
   ordinaryScenarioOf,
   scenarioOf,
   scriptedScenarioOf,
@@ -45,6 +46,8 @@ const { values } = parseArgs({
     scripted: { type: "boolean", default: false },
     /** Ordinary histories in which a catch-all entry matches the rotated files of another entry's log. */
     "catch-all": { type: "boolean", default: false },
+    /** The same for the targets of another entry's symlink. */
+    linked: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -64,7 +67,7 @@ const NO_TOTAL = {
 
 const delivery = parseDelivery(values.delivery);
 const variant = (
-  ["watched", "catch-all", "scripted", "idle", "unreadable", "ordinary", "supported"] as const
+  ["watched", "catch-all", "linked", "scripted", "idle", "unreadable", "ordinary", "supported"] as const
 ).find((name) => values[name]);
 const totalPath =
   values.total ??
@@ -74,6 +77,7 @@ const generate = variant
   ? {
       watched: watchedScenarioOf,
       "catch-all": catchAllScenarioOf,
+      linked: linkedScenarioOf,
       scripted: scriptedScenarioOf,
       idle: idleScenarioOf,
       ordinary: ordinaryScenarioOf,

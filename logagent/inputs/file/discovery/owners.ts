@@ -4,6 +4,7 @@ import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../..
 import {
   activePathsAbove,
   activePathsOf,
+  changingPartOf,
   isCompressedName,
   pathsBeforeBackup,
   possibleFormerPaths,
@@ -17,7 +18,7 @@ import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { FolderAliases } from "./folder-aliases.ts";
-import type { AliasGroup } from "./known-links.ts";
+import { type AliasGroup, KnownLinks } from "./known-links.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Owner {
@@ -61,11 +62,12 @@ const UNSCANNED_EVERY_MS = 5_000;
  * Decides which entry ships a path: the first one in the config that matches it and does not exclude it. An entry is
  * identified by its `path`, which is unique within a config. Entries of other sinks count too: a file that an earlier
  * entry redacts must not reach another cluster through a later catch-all entry. So does an earlier entry that matches
- * the file through a directory symlink.
+ * the file through a directory symlink, or within its sink through any symlink.
  */
 export class PathOwners {
   readonly links: string;
   readonly #aliases = new FolderAliases();
+  readonly #fileLinks = new KnownLinks();
   readonly #sink: string;
   #version = 0;
   #nextUnscannedMs = 0;
@@ -110,7 +112,7 @@ export class PathOwners {
     const [order, byFolder] = [this.#order, this.#byFolder];
     this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
     if (order.keys().some((entry) => !this.#order.has(entry))) this.#formerByFolder = byFolder;
-    this.#aliases.retain((entry) => this.#order.has(entry));
+    for (const links of [this.#aliases, this.#fileLinks]) links.retain((entry) => this.#order.has(entry));
   }
 
   /** Sets where the directories of an entry really are. Returns the directories whose files may now have other owners. */
@@ -120,12 +122,48 @@ export class PathOwners {
     monotonicMs: number,
   ): readonly string[] {
     const changed = this.#order.has(entry) ? this.#aliases.set(entry, realPaths, monotonicMs) : [];
-    const shared = changed.filter((group) => this.#isShared(group));
+    return this.#changeOwnersOf(changed.filter((group) => this.#isShared(group)));
+  }
+
+  /** Like `setRealPaths`, for those of an entry's files that are symlinks. */
+  setLinkTargets(
+    entry: string,
+    targets: ReadonlyMap<string, string>,
+    monotonicMs: number,
+  ): readonly string[] {
+    if (!this.#order.has(entry) || (targets.size === 0 && !this.#fileLinks.has(entry))) return [];
+    const changed = this.#fileLinks.set(entry, targets, monotonicMs);
+    const entriesOf = (group: AliasGroup) =>
+      new Set(group.flatMap((path) => this.#firstToClaim(this.#aliases.of(path), this.#byFolder) ?? []));
+    return this.#changeOwnersOf(changed.filter((group) => entriesOf(group).size > 1)).map(dirname);
+  }
+
+  #changeOwnersOf(shared: readonly AliasGroup[]): readonly string[] {
     if (shared.length > 0) {
       this.#owners.clear();
       this.#version += 1;
     }
     return shared.flat();
+  }
+
+  /** All known paths of a file, including this one. */
+  pathsOf(path: string): readonly string[] {
+    const alike = this.#aliases.of(path);
+    if (this.#fileLinks.all.size === 0) return alike;
+    const linked = alike.flatMap((one) => this.#fileLinks.groupOf(one));
+    return [...new Set(linked.flatMap((one) => this.#aliases.of(one)))];
+  }
+
+  /** The links of earlier entries that may be switched to a file, because its name differs from their target's only in a date or number. */
+  earlierLinksTo(entry: string, path: string): readonly string[] {
+    const folders = this.#fileLinks.all.size === 0 ? [] : this.#aliases.of(path).map(dirname);
+    const place = this.#order.get(entry)?.place ?? Number.POSITIVE_INFINITY;
+    const isAlike = (target: string) =>
+      folders.includes(dirname(target)) && changingPartOf(target).template === changingPartOf(path).template;
+    const isEarlier = (link: string) => (this.#firstToClaim([link], this.#byFolder)?.place ?? place) < place;
+    return [...this.#fileLinks.all].flatMap(([link, { real }]) =>
+      isAlike(real) && isEarlier(link) ? link : [],
+    );
   }
 
   /** Whether two entries may have logs in a directory under different paths. */
@@ -226,7 +264,7 @@ export class PathOwners {
     const owner = this.ownerOf(path);
     const own = this.#order.get(entry);
     if (own === undefined) return owner ?? this.#find(path, this.#formerByFolder);
-    const isByAlias = owner === entry && this.#aliases.of(path).length > 1 && !this.#claims(own, path);
+    const isByAlias = owner === entry && this.pathsOf(path).length > 1 && !this.#claims(own, path);
     return isByAlias ? undefined : owner;
   }
 
@@ -272,8 +310,9 @@ export class PathOwners {
     const originals = pathsBeforeBackup(path).filter((one) => this.matchesAnyAlias(entry, one));
     const logs = [path, ...originals].flatMap((one) => [one, ...this.formerLogsOf(entry, one)]);
     const paths = logs.flatMap((one) => [
-      ...this.#aliases.of(one),
+      ...this.pathsOf(one),
       ...this.#aliases.throughSwitchedLinks(one),
+      ...this.earlierLinksTo(entry, one),
     ]);
     const owners = paths.flatMap((one) =>
       [this.#claimant(one, this.#byFolder) ?? [], this.#rotatingTo(one)].flat(),
@@ -284,8 +323,8 @@ export class PathOwners {
 
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */
   claimedAliasesOf(path: string): readonly string[] {
-    const alike = this.#aliases.of(path);
-    const first = this.#firstToClaim(alike, this.#byFolder);
+    const alike = this.pathsOf(path);
+    const first = this.#firstByAnyPath(path, this.#byFolder);
     return first === undefined ? [] : alike.filter((one) => this.#claims(first, one)).sort();
   }
 
@@ -345,8 +384,16 @@ export class PathOwners {
 
   #claimant(path: string, byFolder: PatternIndex<Owner>): Owner | undefined {
     const own = this.#firstToClaim([path], byFolder);
-    const alike = own === undefined ? [] : this.#aliases.of(path);
-    return alike.length > 1 ? this.#firstToClaim(alike, byFolder) : own;
+    return own !== undefined && this.pathsOf(path).length > 1 ? this.#firstByAnyPath(path, byFolder) : own;
+  }
+
+  /** A symlink to a file is a way to ship it to a second sink with other rules, so it gives no claim to an entry of another sink. */
+  #firstByAnyPath(path: string, byFolder: PatternIndex<Owner>): Owner | undefined {
+    const firstFor = (one: string) => this.#firstToClaim(this.#aliases.of(one), byFolder) ?? [];
+    const linked = this.pathsOf(path)
+      .flatMap(firstFor)
+      .filter(({ isElsewhere }) => !isElsewhere);
+    return [firstFor(path), linked].flat().sort((a, b) => a.place - b.place)[0];
   }
 
   #firstToClaim(paths: readonly string[], byFolder: PatternIndex<Owner>): Owner | undefined {

@@ -10,7 +10,7 @@ import {
   withLowerCounters,
 } from "../../../../base/patterns/rotated-names.ts";
 import { beginsWithHash, contentOf } from "../../../files/hash.ts";
-import { statOf } from "../../../files/stat.ts";
+import { hasFile, statOf } from "../../../files/stat.ts";
 import { createdNs, hasMtimeOf, isArchive, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
@@ -22,6 +22,7 @@ import { hasStem } from "./declared-files.ts";
 import { CHANGING, DUPLICATE, isCopyOfActive, type Origin, TRUNCATION_FOLLOWS_MS } from "./origins.ts";
 import { COPY_TAKES_MS, COPY_WAIT_MS } from "./quick-search.ts";
 
+const LINK_FOLLOWS_MS = 2_000;
 const MAY_BE_COPY: Origin = { kind: "duplicate", mayBeOwnLog: true };
 
 /**
@@ -36,8 +37,10 @@ export function isOwedByEarlierEntry(
   const checkpoint = owners.entryCount < 2 ? undefined : registry.checkpointsOf(stats).at(-1);
   if (checkpoint === undefined || [entry.path, EXCLUDED].includes(checkpoint.entry)) return false;
   if (checkpoint.presence !== "present") return false;
-  if (isDone(checkpoint) && !unambiguousActiveNames(basename(path)).includes(basename(checkpoint.path)))
-    return false;
+  const isNamedAsRotated = () =>
+    unambiguousActiveNames(basename(path)).includes(basename(checkpoint.path)) ||
+    owners.earlierLinksTo(entry.path, path).includes(checkpoint.path);
+  if (isDone(checkpoint) && !isNamedAsRotated()) return false;
   const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
   // That entry searches only some subdirectories, but gives up an unfinished file that it does not find.
   const mayBeFound = !isDone(checkpoint) && folders.includes(dirname(dirname(path)));
@@ -58,6 +61,7 @@ export function foreignOriginOf(
   const mayBeUnseen = (log: string) =>
     mayWait(file, inDoubt(COPY_WAIT_MS, context), context) && isInBlindWindow(file, log, context);
   if (logs.some(mayBeUnseen)) return isArchive(file) ? CHANGING : MAY_BE_COPY;
+  if (mayBeNextTarget(file, context)) return MAY_BE_COPY;
   const streams = foreignStreamsOf(file, context);
   if (streams.length === 0) return own;
   return (
@@ -68,8 +72,31 @@ export function foreignOriginOf(
 /** Whether {@link foreignOriginOf} may hold the file back. */
 export function mayBeOfOtherEntry(file: NamedFile, context: SourceContext): boolean {
   return (
-    context.deps.owners.logsBehindCatchAll(file.path).length > 0 || foreignStreamsOf(file, context).length > 0
+    context.deps.owners.logsBehindCatchAll(file.path).length > 0 ||
+    mayBeNextTarget(file, context) ||
+    foreignStreamsOf(file, context).length > 0
   );
+}
+
+/** A program creates its next file first, and then switches its symlink. */
+function mayBeNextTarget(file: NamedFile, context: SourceContext): boolean {
+  return linksInSinkTo(file.path, context).some(
+    (link) =>
+      isWithin(appearedAtMs(file), LINK_FOLLOWS_MS, context) ||
+      context.isForeign(file.path) ||
+      hasFile(link, file.stats),
+  );
+}
+
+/** Whether a symlink has given a new file to an earlier entry, which may still miss it. The link may have been switched again. */
+export function awaitsLinkedEntry(path: string, context: SourceContext): boolean {
+  const stats = linksInSinkTo(path, context).length > 0 ? statOf(path) : undefined;
+  if (stats === undefined || context.deps.registry.checkpointsOf(stats).length > 0) return false;
+  return mayWait({ path, stats }, inDoubt(COPY_WAIT_MS, context), context);
+}
+
+function linksInSinkTo(path: string, { entry, deps: { owners } }: SourceContext): readonly string[] {
+  return owners.earlierLinksTo(entry.path, path).filter((link) => owners.selects(link));
 }
 
 /** The streams that the sink's other entries have of the logs that a file may be a rotated file of. */
@@ -80,7 +107,7 @@ export function foreignStreamsOf({ path }: NamedFile, { entry, deps }: SourceCon
   // A catch-all entry ships the rotated files from before the first start as logs of their own.
   const renumbered = isCompressedName(path) ? withLowerCounters(uncompressedPath(path)) : [];
   const byName = [...owners.formerLogsOf(entry.path, path), ...renumbered]
-    .flatMap((log) => owners.aliases.of(log))
+    .flatMap((log) => owners.pathsOf(log))
     .flatMap((log) => [...checkpoints.ofPath(log)]);
   const declared = owners
     .rotatingTo(path)
@@ -104,7 +131,7 @@ function isInBlindWindow(file: NamedFile, log: string, { deps }: SourceContext):
     active !== undefined &&
     mayHideTruncation(active, { path: log, stats }, { isOpen: registry.fileOf(stats) !== undefined, nowMs });
   const sinceMs = blindSinceMs({
-    checkpoints: owners.aliases.of(log).flatMap((alias) => [...checkpoints.ofPath(alias)]),
+    checkpoints: owners.pathsOf(log).flatMap((alias) => [...checkpoints.ofPath(alias)]),
     active,
     isWrittenUnwatched,
     coveredSinceMs: () => checkpoints.appliedAtMs(owners.ownerOf(log) ?? EXCLUDED),

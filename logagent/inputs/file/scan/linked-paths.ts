@@ -1,4 +1,4 @@
-// Finds out on disk which paths are the same log because of directory symlinks.
+// Finds out on disk which paths are the same log because of symlinks.
 //
 // A stream keeps the path at which it was found, and the search for rotated files goes by that path. But the config may come to match
 // the log under another one: a deployment removes `releases/1/log`, an entry changes from `current/log` to `releases/*/log`, or an
@@ -11,6 +11,7 @@ import { memoize } from "../../../../base/memoize.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
 import { readsVolumes } from "../../../../conf/collect/pod-volumes.ts";
 import { findFiles } from "../../../files/glob-walk.ts";
+import type { MountTable } from "../../../files/mounts.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED, type OwnerConfig } from "../discovery/owners.ts";
@@ -53,9 +54,17 @@ export class LinkedPaths {
     const slice = new TimeSlice(this.#deps.clock);
     for (const entry of entries) {
       const changed = this.resolve(entry, await this.#foldersOf(entry, options));
-      options.onResolved?.(changed);
+      options.onResolved?.([...changed, ...this.#resolveLiterals(entry)]);
       if (slice.isOver) await slice.yieldTurn(options);
     }
+  }
+
+  /** Only a task's scan finds the links that a wildcard matches. */
+  #resolveLiterals(entry: OwnerConfig): readonly string[] {
+    const { owners, scans, clock } = this.#deps;
+    const globs = mayHaveLinks(entry) ? owners.globsOf(entry.path) : [];
+    const paths = globs.flatMap(({ isLiteral, literalPrefix }) => (isLiteral ? literalPrefix : []));
+    return owners.setLinkTargets(entry.path, targetsOf(paths, scans.mounts), clock.monotonicMs());
   }
 
   async #foldersOf(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
@@ -94,9 +103,12 @@ export class LinkedPaths {
   }
 
   #matchIn(real: string, checkpoint: Checkpoint): string | undefined {
-    const match = this.#deps.owners
-      .claimedAliasesOf(join(real, basename(checkpoint.path)))
-      .find((one) => this.#realFolderOf(dirname(one)) === real);
+    const { owners, scans } = this.#deps;
+    const path = join(real, basename(checkpoint.path));
+    const leadsThere = (one: string) =>
+      scans.mounts.linkTarget(one) === path ||
+      join(this.#realFolderOf(dirname(one)) ?? "", basename(one)) === path;
+    const match = owners.claimedAliasesOf(path).find(leadsThere);
     return match !== undefined && isOfLogIn(real, checkpoint) ? match : undefined;
   }
 }
@@ -104,6 +116,38 @@ export class LinkedPaths {
 /** Call this with the directories of a task's full scan. A link that has changed may give logs to another entry. */
 export function updateOwnLinks({ entry, deps }: SourceContext, folders: readonly string[]): void {
   reassignIn(new LinkedPaths(deps).resolve(entry, folders), deps);
+}
+
+/** Tells the owners where a task's links to files lead. A known link is read again only for a search. */
+export class OwnFileLinks {
+  readonly #context: SourceContext;
+  #targets: ReadonlyMap<string, string> = new Map();
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  update(paths: readonly string[], { isSearch }: { readonly isSearch: boolean }): void {
+    const { entry, deps } = this.#context;
+    if (!mayHaveLinks(entry)) return;
+    const kept = isSearch ? new Map<string, string>() : this.#targets;
+    const added = targetsOf(
+      paths.filter((path) => !kept.has(path)),
+      deps.scans.mounts,
+    );
+    if (!isSearch && added.size === 0) return;
+    this.#targets = new Map([...kept, ...added]);
+    reassignIn(deps.owners.setLinkTargets(entry.path, this.#targets, deps.clock.monotonicMs()), deps);
+  }
+}
+
+function targetsOf(paths: readonly string[], mounts: MountTable): ReadonlyMap<string, string> {
+  const targets = new Map<string, string>();
+  for (const path of paths) {
+    const target = mounts.linkTarget(path);
+    if (target !== undefined) targets.set(path, target);
+  }
+  return targets;
 }
 
 /** Like `updateOwnLinks`, for the entries of other sinks. Call this at each search. Rejects with the signal's reason. */

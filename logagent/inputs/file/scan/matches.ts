@@ -24,7 +24,7 @@ import type { Problems } from "../../shared/problems.ts";
 import { isTemporaryName } from "../discovery/name-log.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { MatchedFile } from "../rotation/findings.ts";
-import { isOwedByEarlierEntry } from "../rotation/other-entries.ts";
+import { awaitsLinkedEntry, isOwedByEarlierEntry } from "../rotation/other-entries.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** One scan checks this many paths. Beyond that, the report only says that there may be more. */
@@ -52,6 +52,8 @@ export interface MatchOptions extends Abortable, Pick<WalkOptions, "onFolder"> {
   readonly within?: Subtrees;
   /** Gets the files that the walk has seen, before the stat that drops those that are gone. */
   readonly onListed?: ((paths: readonly string[]) => void) | undefined;
+  /** Gets the matches that may be symlinks, before their owners are looked up. */
+  readonly onLinks?: (paths: readonly string[]) => void;
 }
 
 /** Matches an entry's glob, and reports the problems that it meets. */
@@ -112,6 +114,8 @@ export class GlobMatcher {
       excluded: this.#excluded,
     });
     options.onListed?.(found.seenFiles);
+    if (deps.owners.entryCount > 1)
+      options.onLinks?.(found.isListed ? [] : [...new Set(found.paths).difference(new Set(found.seenFiles))]);
     let present = await this.#statAll(found.paths, options);
     const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
     if (targets.length > 0)
@@ -170,7 +174,7 @@ export class GlobMatcher {
     for (const path of paths) {
       if (slice.isOver) await slice.yieldTurn(options);
       const owner = deps.owners.ownerSeenBy(entry.path, path);
-      if (owner !== undefined && owner !== entry.path) {
+      if (owner !== undefined && owner !== entry.path && !awaitsLinkedEntry(path, this.#context)) {
         // Entries for different pods may well have the same glob.
         if (owner !== EXCLUDED && deps.volumes === undefined) overlaps.add(path, owner);
         continue;

@@ -383,12 +383,14 @@ export class NameEvidence {
 
   /** A file that appears under a rotated name of a log is that log's copy or backup. The search compares its bytes. */
   #isOwed({ logPath, state }: TrackedFile): boolean {
+    const { owners } = this.#context.deps;
     // `app-2027-01-01.log` may be a log of its own beside `app.log`, and a deleted file can't be compared.
     // rotating-file-stream creates and deletes `20270101-1200-01-app.log` before each rotation.
     const hasWholeName = (log: string) => basename(logPath).includes(basename(log));
     const isLog = (log: string) =>
       (state !== "deleted" || hasWholeName(log)) &&
-      (this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined));
+      (owners.pathsOf(log).some((one) => this.#hasCheckpoint(one)) ||
+        (this.#context.matches(log) && statOf(log) !== undefined));
     // A new config may have given the path to an entry that never got the events.
     const isSelected = !this.#context.isForeign(logPath) || this.#newOwnerOf(logPath) !== undefined;
     return isSelected && !activePathsOf(logPath).some(isLog);

@@ -32,7 +32,7 @@ import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
-import { moveToMatchedPaths, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
+import { moveToMatchedPaths, OwnFileLinks, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
 import { SelectedArchives } from "./selected-archives.ts";
@@ -64,7 +64,7 @@ export class ScanPlanner {
   /** Is the task wide, and do these folders show every change of its files? */
   trustsFolders = false;
   readonly #sameNames: SameNames;
-  readonly #listeners: Pick<MatchOptions, "onFolder" | "onListed">;
+  readonly #listeners: Pick<MatchOptions, "onFolder" | "onListed" | "onLinks">;
   readonly #context: SourceContext;
   readonly #streams: Streams;
   readonly #coveredSince: CoveredSince;
@@ -83,7 +83,9 @@ export class ScanPlanner {
   isWatched = false;
 
   constructor(streams: Streams, onListed?: MatchOptions["onListed"]) {
-    this.#listeners = { onFolder: streams.watches?.enter, onListed };
+    const links = new OwnFileLinks(streams.context);
+    const onLinks = (paths: readonly string[]) => links.update(paths, { isSearch: this.#isSearchDue });
+    this.#listeners = { onFolder: streams.watches?.enter, onListed, onLinks };
     this.#context = streams.context;
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);

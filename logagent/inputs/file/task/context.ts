@@ -190,7 +190,11 @@ export class SourceContext {
 
   /** Like `isForeign`, but a catch-all entry's file is not foreign to the log that it is named after. */
   isForeignTo(log: string, path: string): boolean {
-    return this.isForeign(path) && !this.deps.owners.logsBehindCatchAll(path).includes(log);
+    const { owners } = this.deps;
+    return (
+      this.isForeign(path) &&
+      !owners.logsBehindCatchAll(path).some((one) => owners.pathsOf(one).includes(log))
+    );
   }
 
   /** Whether this task owns the stream. A new config may reassign it at any time. */

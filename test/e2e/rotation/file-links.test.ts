@@ -1,0 +1,111 @@
+// Two entries reach one log, and one of them through a symlink to the file. Only the first entry has a filter, which shows who ships.
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { ensureLogrotate } from "../../support/deps/programs.js";
+import { type Setup, start } from "./stalled-agent.ts";
+
+const { program, libraries } = await ensureLogrotate();
+const exclude = ["debug"];
+const redact = [{ pattern: "password=", replacement: "" }];
+const write = (line: number, log: string) => `sleep 0.03; printf 'debug\\n${line}\\n' >> ${log}; sleep 0.03`;
+
+type Agent = Awaited<ReturnType<typeof start>>;
+
+function assertShipped(agent: Agent, lines: string): void {
+  const warnings = agent.warnings().filter(({ code }) => code !== "entries-overlap");
+  assert.deepEqual([agent.lines(), agent.losses(), warnings], [[...lines], [], []]);
+}
+
+suite("a program that switches a symlink to each day's file", () => {
+  const fileOf = (day: number) => `log/pay-2027010${day}.log`;
+  const switchTo = (day: number, link: string) => `ln -sfn "$PWD/${fileOf(day)}" ${link}`;
+
+  for (const [path, link] of [
+    ["log/current.log", "log/current.log"],
+    ["links/pay", "links/pay"],
+    ["links/*", "links/pay"],
+  ] as const) {
+    const create = `mkdir log links; echo 1 > ${fileOf(1)}; ${switchTo(1, link)}`;
+    const day = (number: number) => `${write(number, fileOf(number))}; ${switchTo(number, link)}`;
+
+    test(`stays with the entry for ${path}, even if the catch-all scans first`, async (t) => {
+      const entries = [{ path, exclude }, { path: "log/*.log" }];
+      const agent = await start(t, { entries, before: create });
+      agent.tasks.reverse();
+      await agent.run(day(2), { polls: 80 });
+      await agent.run(write(3, fileOf(3)), { polls: 1 });
+      await agent.run(`${switchTo(3, link)}; ${write(4, link)}`, { polls: 80 });
+      await agent.runWhileStopped(day(5));
+      await agent.run(write(6, link), { polls: 80 });
+      assertShipped(agent, "123456");
+    });
+
+    test(`goes to the entry for ${path} once that is added`, async (t) => {
+      const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "log/*.log" }];
+      const agent = await start(t, { entries, before: create });
+      entries.unshift({ path, exclude });
+      await agent.addFirstEntry();
+      await agent.run(write(2, link));
+      await agent.runWhileStopped(write(3, link));
+      await agent.run(`${write(4, link)}; ${day(5)}`, { polls: 80 });
+      await agent.runWhileStopped(":");
+      assertShipped(agent, "12345");
+    });
+  }
+
+  test("leaves a file that the link never leads to to the catch-all, with the first entry's redaction", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "current", redact }, { path: "log/*.log" }],
+      before: `mkdir log; echo 1 > ${fileOf(2)}; ${switchTo(2, "current")}`,
+    });
+    await agent.run(`echo password=2 > ${fileOf(1)}; echo password=3 > log/web-20270101.log`, { polls: 2 });
+    assert.deepEqual(agent.lines(), ["1", "password=3"]);
+    assert.notDeepEqual((await agent.watermark(1)).behind, []);
+    await agent.run("sleep 2", { polls: 20 });
+    assert.deepEqual(agent.lines(), ["1", "password=3", "2"]);
+  });
+
+  for (const [first, second] of [
+    ["current", "log/*.log"],
+    ["log/*.log", "current"],
+  ] as const)
+    test(`is shipped by ${second} too, if ${first} has another sink, but with its redaction`, async (t) => {
+      const agent = await start(t, {
+        entries: [{ path: first, sinks: ["other"], redact }, { path: second }],
+        before: `mkdir log; echo password=1 > ${fileOf(1)}; ${switchTo(1, "current")}`,
+      });
+      await agent.run(`sleep 0.03; echo password=2 > ${fileOf(2)}; ${switchTo(2, "current")}`);
+      assertShipped(agent, "12");
+    });
+});
+
+suite("a log with a fixed symlink is shipped by the first entry", () => {
+  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const rotate = (line: number) =>
+    `${write(line, "real/pay.log")}; ${logrotate}; ${write(line + 1, "real/pay.log")}`;
+
+  for (const [first, second] of [
+    ["links/pay.log", "real/*.log"],
+    ["links/pay.log", "real/*"],
+    ["real/pay.log", "links/*.log"],
+  ] as const)
+    for (const options of ["create compress", "copytruncate"])
+      for (const isAdded of [false, true])
+        test(`${first}${isAdded ? ", added" : ""} before ${second}, with ${options}`, async (t) => {
+          const config = `printf '%s\\n' "$PWD/real/pay.log {" 'rotate 9' ${options} '}' > config`;
+          const before = `mkdir real links; ${config}; echo 0 > real/pay.log; ln -s ../real/pay.log links`;
+          const entries: NonNullable<Setup["entries"]>[number][] = [
+            { path: first, exclude },
+            { path: second },
+          ];
+          const own = isAdded ? entries.splice(0, 1) : [];
+          const agent = await start(t, { entries, before });
+          entries.unshift(...own);
+          if (isAdded) await agent.addFirstEntry();
+          else agent.tasks.reverse();
+          await agent.run(rotate(1), { polls: 80 });
+          await agent.runWhileStopped(rotate(3));
+          await agent.run(write(5, "real/pay.log"), { polls: 80 });
+          assertShipped(agent, "012345");
+        });
+});
