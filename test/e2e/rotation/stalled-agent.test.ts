@@ -1,6 +1,7 @@
 // Real programs and the real inotify. The agent is stalled while a command runs.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { closeSync, openSync, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
@@ -1380,4 +1381,29 @@ test("a rotated log that a script copies to the next number, and then replaces, 
     await agent.run([":", ...steps].join("; sleep 0.03; "), { polls: 20 });
   }
   assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4"], []]);
+});
+
+suite("the first archive of a log is no copy over an older one", () => {
+  test("if it is a zip file, as logback writes it", async (t) => {
+    const agent = await start(t, { before: "seq 100 > app.log" });
+    const rotate = "sleep 0.03; mv app.log app-2027-01-01.log123.tmp; echo 101 > app.log";
+    const zip = String.raw`(printf 'PK\003\004'; sleep 0.03; seq 9) > app-2027-01-01.log.zip`;
+    await agent.run(`${rotate}; ${zip}; rm *.tmp; sleep 0.03; echo 102 >> app.log`, { polls: 24 });
+    const { behind } = await agent.watermark();
+    assert.deepEqual([agent.lines().length, agent.warnings(), behind], [102, [], []]);
+  });
+
+  test("if a job goes on writing to the short log that it was made from", async (t) => {
+    const agent = await start(t, { before: "seq 100 > app.log" });
+    const job = openSync(agent.tasks[0]!.entry.path.replace("*", "app"), "a");
+    await agent.run("echo 101 >> app.log; mv app.log app.log.1; : > app.log; gzip app.log.1", { polls: 1 });
+    for (let line = 102; line <= 113; line += 1) {
+      writeSync(job, `${line}\n`);
+      await agent.run("sleep 0.03", { polls: 1 });
+    }
+    closeSync(job);
+    await agent.run(":", { polls: 80 });
+    await agent.runWhileStopped(":");
+    assert.deepEqual([agent.lines().length, agent.warnings()], [113, []]);
+  });
 });

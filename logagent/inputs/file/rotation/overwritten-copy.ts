@@ -2,7 +2,8 @@
 // creation time, and perhaps a checkpoint, so the search doesn't take it for a new rotated file.
 
 import { closeSync } from "node:fs";
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { isCompressedName, isDate } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressed } from "../../../files/decompress.ts";
 import { archiveHead } from "../../../files/digest.ts";
@@ -43,7 +44,8 @@ export async function findOverwrittenCopy(
   const isReused = (file: NamedFile) =>
     file.stats.birthtimeNs !== 0n &&
     msOf(file.stats.mtimeNs) >= sinceMs &&
-    (!isInWindow(file) || checkpointsOf(file, facts).length > 0);
+    (!isInWindow(file) || checkpointsOf(file, facts).length > 0) &&
+    !isFirstArchive(file, facts, search);
   const copy = copyByTimes(await rotatedFiles(search, facts), facts, isReused);
   if (copy === undefined || !mayHaveUnknownLines(copy, facts)) return undefined;
   const awaitsPoll = search.isOpenAndReplaced({ path: copy.path, identity: copy.stats });
@@ -62,6 +64,22 @@ export async function findOverwrittenCopy(
       if (!isUnknownStream(start.head, { ...facts, active }, search)) return undefined;
       return { ...copy, action: heldEarlierCopy(copy, facts, search) ? "ship" : "report" };
   }
+}
+
+/** Whether a known stream's archive is as its compressor has left it. That sets an older mtime, or deletes the original afterwards. */
+function isFirstArchive(
+  { stats }: NamedFile,
+  { checkpoints }: PathFacts,
+  { places }: CandidateSearch,
+): boolean {
+  const original = checkpoints.find(({ archiveKey }) => archiveKey === stableKeyOf(stats));
+  if (original === undefined) return false;
+  const place = places.get(original);
+  const open = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
+  return (
+    stats.mtimeNs <= stats.birthtimeNs ||
+    (open !== undefined && (open.nlink > 0n || open.ctimeNs >= stats.mtimeNs))
+  );
 }
 
 /** After a restart, the search comes before the poll that records a truncation. */
