@@ -842,7 +842,10 @@ const FILES = {
     severity: "error",
     hidesLines: "permanently",
     summary: "A program still writes to a log file that was deleted. Those lines cannot be read.",
-    message: ({ path }: AtPath) => `A program still writes to a deleted ${path}, and those lines are lost`,
+    message: ({ path, isSuspected }: AtPath & { readonly isSuspected?: true }) =>
+      isSuspected
+        ? `A program was writing to a deleted ${path} when the agent restarted, and its lines are lost if it still does; if it has exited, append an empty line to that path`
+        : `A program still writes to a deleted ${path}, and those lines are lost`,
     advice:
       "restart the program or signal it to reopen its log; in logrotate, send that signal in postrotate and set delaycompress",
   },

@@ -39,7 +39,7 @@ export function tailStatus(
       : []),
     ...deps.registry.lateWrites
       .writtenPaths(entry.path)
-      .map((path) => problem("deleted-file-in-use", { path })),
+      .map((written) => problem("deleted-file-in-use", written)),
     ...(context.metadata?.problems ?? []),
     ...metadataWaitProblems(streams),
     ...descriptorProblem(waitingFiles, context),

@@ -171,6 +171,13 @@ suite("a write to a deleted file is shipped or reported", () => {
 
   test("after a restart", () => assertHolds({ ops: [...deleted, stop, start, poll, write] }));
 
+  test("again and again after a restart, until its path is written", async () => {
+    const later = [{ op: "poll", ms: 660_000 }, poll] as const;
+    const ops = [...deleted, write, poll, ackAll, poll, stop, start, poll, write, ...later, append, ...later];
+    const { violation, losses } = await simulate({ barriers: "periodic", ops });
+    assert.deepEqual({ violation, losses }, { violation: undefined, losses: 2 });
+  });
+
   test("after an outage in which the file was closed", () =>
     assertHolds({ ops: [down, append, poll, ...deleted.slice(-2), ...idleMinute, write, ackAll] }));
 });

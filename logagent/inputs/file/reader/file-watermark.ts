@@ -100,8 +100,11 @@ export class FileWatermark {
     const report = (path: string, cause: string) =>
       deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic: entry.topic, path, cause });
     for (const message of missed) if (!this.#missed.includes(message)) report(entry.path, message);
-    for (const path of deps.registry.lateWrites.writtenPaths(entry.path))
-      report(path, "possible loss (a program writes to the deleted file)");
+    for (const { path, isSuspected } of deps.registry.lateWrites.writtenPaths(entry.path))
+      report(
+        path,
+        `possible loss (a program ${isSuspected ? "may still write" : "writes"} to the deleted file)`,
+      );
     this.#missed = missed;
   }
 

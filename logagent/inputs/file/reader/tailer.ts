@@ -225,7 +225,7 @@ export class Tailer {
       const wasSilent = pacing.isSilent(file, nowMs);
       const poll = file.poll(nowMs);
       if (wasDeleted && file.size > poll.sizeBefore)
-        streams.dispatch(file.checkpoint, { kind: "writerPresent" });
+        streams.dispatch(file.checkpoint, { kind: "lateWrite", atMs: file.mtimeMs });
       if (wasSilent && file.size !== poll.sizeBefore && this.#pollsReplaceWatch(file, nowMs))
         pacing.resumed(file, nowMs);
       streams.watched.polled(file, { atMs: nowMs, isWide: streams.isWide });

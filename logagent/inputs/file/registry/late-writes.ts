@@ -3,11 +3,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
+import { type FileStamp, msOf } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
 import { commitWithoutTask } from "./commit.ts";
 import type { OpenFile } from "./open-file.ts";
+import { CHECKPOINT_RETENTION_MS } from "./pruner.ts";
 
 /** A program that keeps writing gets a loss record this often, which keeps the alert firing. */
 export const LATE_WRITES_REPORT_MS = 600_000;
@@ -23,6 +26,26 @@ interface Watched extends Pick<Checkpoint, "id" | "entry" | "path"> {
   reportedAtMs?: number;
 }
 
+/** The path of a deleted file that gets lost writes. `isSuspected`: only an earlier run has seen them. */
+export interface WrittenPath {
+  readonly path: string;
+  readonly isSuspected?: true;
+}
+
+/**
+ * Whether the program that an earlier run saw writing to a deleted file may still do so. A later write to `atPath` shows that it has
+ * reopened its log. A path that stays without a file was probably a job's.
+ */
+export function mayStillWrite(
+  { lateWriteAtMs }: Checkpoint,
+  atPath: FileStamp | undefined,
+  nowMs: number,
+): boolean {
+  if (lateWriteAtMs === undefined) return false;
+  if (atPath === undefined) return nowMs - lateWriteAtMs < CHECKPOINT_RETENTION_MS;
+  return atPath.size === 0n || msOf(atPath.mtimeNs) <= lateWriteAtMs;
+}
+
 /**
  * Reports the writes to deleted files that the agent has closed, by a program that was never told to reopen its log.
  *
@@ -35,6 +58,8 @@ export class LateWrites {
   readonly #deps: LateWritesDeps;
   /** By checkpoint id. */
   readonly #watched = new Map<string, Watched>();
+  /** The deleted files that were written during an earlier run. Nothing can find them again. */
+  readonly #suspected = new Map<Checkpoint, Watched>();
   /** Resolves when it is known whether the files closed so far have a writer. Undefined until the first is closed. */
   #writersKnown: Promise<void> | undefined;
 
@@ -46,10 +71,35 @@ export class LateWrites {
     return this.#watched.has(id);
   }
 
-  /** The paths of an entry whose deleted files have been written to, and are still open in some program. */
-  writtenPaths(entryPath: string): readonly string[] {
-    const written = [...this.#watched.values()].filter(({ reportedAtMs }) => reportedAtMs !== undefined);
-    return [...new Set(written.filter(({ entry }) => entry === entryPath).map(({ path }) => path))];
+  /** The paths of an entry whose deleted files have been written to, and are or may be still open in some program. */
+  writtenPaths(entryPath: string): readonly WrittenPath[] {
+    const paths = new Map<string, WrittenPath>();
+    for (const checkpoint of this.#suspected.keys()) {
+      const { id, entry, path } = checkpoint;
+      if (this.#deps.checkpoints.get(id) !== checkpoint) this.#suspected.delete(checkpoint);
+      else if (entry === entryPath) paths.set(path, { path, isSuspected: true });
+    }
+    for (const { entry, path, reportedAtMs } of this.#watched.values())
+      if (entry === entryPath && reportedAtMs !== undefined) paths.set(path, { path });
+    return [...paths.values()];
+  }
+
+  /** Call this at each search while {@link mayStillWrite} holds. It also keeps the checkpoint from being pruned. */
+  suspect(checkpoint: Checkpoint): void {
+    const { id, entry, path } = checkpoint;
+    this.#report(
+      getOrCompute(this.#suspected, checkpoint, () => ({ id, entry, path })),
+      {
+        kind: "searched",
+        isAtPath: false,
+        atMs: this.#deps.clock.wallMs(),
+      },
+    );
+  }
+
+  /** Returns whether the file was suspected, and so has its loss record. */
+  endSuspicion(checkpoint: Checkpoint): boolean {
+    return this.#suspected.delete(checkpoint);
   }
 
   /** Call this right before a deleted file is closed. Does nothing if the host has no inotify watches left. */
@@ -63,7 +113,7 @@ export class LateWrites {
     };
     watcher.on("error", end).on("change", (event) => {
       // libuv reports IN_DELETE_SELF as a rename.
-      if (event !== "rename") return this.#report(watched);
+      if (event !== "rename") return this.#reportWrite(watched);
       end();
       this.#commit(id, { kind: "writerGone" });
     });
@@ -73,7 +123,7 @@ export class LateWrites {
       this.#deps.checkpoints.beforeWrite.push(async () => this.#writersKnown);
     this.#writersKnown = this.settled();
     this.#commit(id, { kind: "writerPresent" });
-    if (file.hasGrown()) this.#report(watched);
+    if (file.hasGrown()) this.#reportWrite(watched);
   }
 
   /** Resolves when the events of the files that were just closed are handled. `close(2)` has queued them already. */
@@ -83,10 +133,15 @@ export class LateWrites {
     await nextTurn();
   }
 
-  #report(watched: Watched): void {
+  #reportWrite(watched: Watched): void {
+    this.#report(watched, { kind: "lateWrite", atMs: this.#deps.clock.wallMs() });
+  }
+
+  #report(watched: Watched, cause: StreamEvent): void {
     const nowMs = this.#deps.clock.monotonicMs();
     if (watched.reportedAtMs !== undefined && nowMs - watched.reportedAtMs < LATE_WRITES_REPORT_MS) return;
     watched.reportedAtMs = nowMs;
+    this.#commit(watched.id, cause);
     this.#commit(watched.id, { kind: "writesMissed" });
   }
 

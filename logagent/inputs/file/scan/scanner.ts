@@ -1,11 +1,13 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
+import { statOf } from "../../../files/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../../../files/times.ts";
 import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
 import type { Doubt } from "../reader/search-coverage.ts";
 import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
+import { mayStillWrite } from "../registry/late-writes.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
@@ -228,9 +230,18 @@ export class Scanner {
 
   /** A program had the stream's deleted file open when the last run ended. Nothing can find that file again. */
   #checkWriter(checkpoint: Checkpoint): void {
-    if (this.#context.deps.registry.lateWrites.isWatching(checkpoint)) return;
-    if (this.#context.deps.held?.freed.delete(checkpoint.id) !== true)
-      this.#streams.dispatch(checkpoint, { kind: "writesMissed" });
+    const { registry, held, scans, clock } = this.#context.deps;
+    const { lateWrites } = registry;
+    if (lateWrites.isWatching(checkpoint)) return;
+    if (held?.freed.delete(checkpoint.id) !== true) {
+      const { path } = checkpoint;
+      const atPath = scans.mounts.refusalBehind(path) === undefined ? statOf(path) : undefined;
+      if (mayStillWrite(checkpoint, atPath, clock.wallMs())) {
+        lateWrites.suspect(checkpoint);
+        return;
+      }
+      if (!lateWrites.endSuspicion(checkpoint)) this.#streams.dispatch(checkpoint, { kind: "writesMissed" });
+    }
     this.#streams.dispatch(checkpoint, { kind: "writerGone" });
   }
 

@@ -190,6 +190,8 @@ export type StreamEvent =
   | { readonly kind: "deleted" }
   /** Whether a program may still have the stream's deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
+  /** A program has written to the stream's deleted file. */
+  | { readonly kind: "lateWrite"; readonly atMs: number }
   /** A program has written to the deleted file since the agent closed it, or may have. */
   | { readonly kind: "writesMissed" }
   /** The stream's bytes are not lines to ship: a rotated file was shredded, or it repeats what was already sent. */
@@ -515,8 +517,17 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "writerPresent":
+      changes.mayHaveWriter = true;
+      return;
+
+    case "lateWrite":
+      changes.mayHaveWriter = true;
+      changes.lateWriteAtMs = Math.ceil(event.atMs);
+      return;
+
     case "writerGone":
-      changes.mayHaveWriter = event.kind === "writerPresent" || undefined;
+      changes.mayHaveWriter = undefined;
+      if (before.lateWriteAtMs !== undefined) changes.lateWriteAtMs = undefined;
       return;
 
     case "writesMissed":

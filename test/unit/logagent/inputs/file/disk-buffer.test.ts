@@ -754,6 +754,38 @@ suite("a deleted file that the agent has closed", () => {
     assert.deepEqual(host.losses, []);
   });
 
+  for (const isClosed of [false, true])
+    test(`stays a gap across restarts until its path is written, if it was written while ${isClosed ? "closed" : "open"}`, async () => {
+      await using host = await Host.open({ hasRealTime: true });
+      const fd = openSync(host.path, "a");
+      rmSync(host.path);
+      writeFileSync(host.path, "");
+      await host.wait(isClosed ? 70 : 2);
+      host.write(1, fd);
+      await host.fixture.registry.lateWrites.settled();
+      await host.wait(6);
+      const onMissing = mock.fn();
+      const isGap = async () => {
+        Object.assign(host.running.context.deps, { onMissing });
+        onMissing.mock.resetCalls();
+        host.running.source.watermark({ wallMs: Date.now(), monotonicMs: 0, isUrgent: true });
+        await host.wait(1);
+        return onMissing.mock.callCount() > 0;
+      };
+      for (let restarts = 0; restarts < 2; restarts += 1) {
+        await host.stop();
+        await host.start();
+        await host.wait(25);
+        assert.deepEqual([codes(host), await isGap()], [["deleted-file-in-use"], true]);
+      }
+      closeSync(fd);
+      const { length } = host.losses;
+      await sleep(KERNEL_TICK_MS);
+      host.write(1);
+      await host.wait(12);
+      assert.deepEqual([codes(host), await isGap(), host.losses.length], [[], false, length]);
+    });
+
   test("is reported once by the next run if its program still had it open", async () => {
     await using host = await Host.open();
     const fd = await closedUnderWriter(host);
