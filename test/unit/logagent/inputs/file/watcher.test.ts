@@ -108,6 +108,7 @@ test("an overflow is reported and ends the file watches, and then events resume 
   appendFileSync(log, "unreported\n");
   assert.deepEqual([take().at(-1), onEnd.mock.callCount()], ["overflow", 1]);
   watcher.files.watchAgain();
+  appendFileSync(log, "reported\n");
   rmSync(log);
   assert.deepEqual([take(), onEnd.mock.callCount()], [["deleted logs/app.log"], 2]);
 });
