@@ -9,6 +9,8 @@ export interface Clock {
   wallMs(): number;
   /** The CPU time that this thread has used, in milliseconds. A simulated clock has none. */
   cpuMs?(): number;
+  /** Milliseconds since the host has booted. A simulated clock has none. */
+  uptimeMs?(): number;
   /** Resolves after `ms`, or rejects with the signal's reason. */
   sleep(ms: number, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>;
 }
@@ -23,6 +25,7 @@ export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   cpuMs: threadCpuMs,
+  uptimeMs: () => process.getBuiltinModule("node:os").uptime() * 1_000,
   sleep: (ms, options) => sleepFor(ms, options?.signal),
 };
 

@@ -112,7 +112,7 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly account: FileAccount;
   /** The file is deleted, and a program may still have it open for writing. That can outlast the stream, which may go on in an archive. */
   readonly mayHaveWriter?: boolean;
-  /** When that program was last seen to write to the deleted file. */
+  /** The time of a recent write of that program to the deleted file. */
   readonly lateWriteAtMs?: number;
   /** The agent crashed and has not reopened the file since, whatever its lifecycle. More may have been sent than the checkpoint says. */
   readonly isUnsure?: boolean;

@@ -1,10 +1,13 @@
 import { watch } from "node:fs";
+import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { type FileStamp, msOf } from "../../../files/times.ts";
+import type { MountTable } from "../../../files/mounts.ts";
+import { mayExist, statOf } from "../../../files/stat.ts";
+import { msOf } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
@@ -33,17 +36,20 @@ export interface WrittenPath {
 }
 
 /**
- * Whether the program that an earlier run saw writing to a deleted file may still do so. A later write to `atPath` shows that it has
- * reopened its log. A path that stays without a file was probably a job's.
+ * Whether the program that an earlier run saw writing to a deleted file may still do so. A later write at the log's path shows that it
+ * has reopened its log. A path that loses its directory, or stays without a file, was probably a job's.
  */
 export function mayStillWrite(
-  { lateWriteAtMs }: Checkpoint,
-  atPath: FileStamp | undefined,
-  nowMs: number,
+  { path, lateWriteAtMs }: Checkpoint,
+  clock: Clock,
+  mounts: MountTable,
 ): boolean {
-  if (lateWriteAtMs === undefined) return false;
-  if (atPath === undefined) return nowMs - lateWriteAtMs < CHECKPOINT_RETENTION_MS;
-  return atPath.size === 0n || msOf(atPath.mtimeNs) <= lateWriteAtMs;
+  if (lateWriteAtMs === undefined || mounts.refusalBehind(path) !== undefined) return false;
+  const ageMs = clock.wallMs() - lateWriteAtMs;
+  if (ageMs > (clock.uptimeMs?.() ?? ageMs)) return false;
+  const stats = statOf(path);
+  if (stats === undefined) return ageMs < CHECKPOINT_RETENTION_MS && mayExist(dirname(path));
+  return stats.size === 0n || msOf(stats.mtimeNs) <= lateWriteAtMs;
 }
 
 /**

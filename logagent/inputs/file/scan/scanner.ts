@@ -1,7 +1,6 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { statOf } from "../../../files/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../../../files/times.ts";
 import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
@@ -234,9 +233,7 @@ export class Scanner {
     const { lateWrites } = registry;
     if (lateWrites.isWatching(checkpoint)) return;
     if (held?.freed.delete(checkpoint.id) !== true) {
-      const { path } = checkpoint;
-      const atPath = scans.mounts.refusalBehind(path) === undefined ? statOf(path) : undefined;
-      if (mayStillWrite(checkpoint, atPath, clock.wallMs())) {
+      if (mayStillWrite(checkpoint, clock, scans.mounts)) {
         lateWrites.suspect(checkpoint);
         return;
       }

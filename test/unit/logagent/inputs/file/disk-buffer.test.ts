@@ -14,7 +14,7 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { mock, suite, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
@@ -784,6 +784,26 @@ suite("a deleted file that the agent has closed", () => {
       host.write(1);
       await host.wait(12);
       assert.deepEqual([codes(host), await isGap(), host.losses.length], [[], false, length]);
+    });
+
+  for (const [name, change] of Object.entries<(host: Host) => unknown>({
+    "a reboot": (host) => Object.assign(host.fixture.clock, { uptimeMs: () => 1 }),
+    "the removal of its directory": (host) => rmSync(dirname(host.path), { recursive: true }),
+  }))
+    test(`is reported only once after ${name}, although it was written`, async () => {
+      await using host = await Host.open({ hasRealTime: true });
+      const fd = openSync(host.path, "a");
+      rmSync(host.path);
+      await host.wait(2);
+      host.write(1, fd);
+      await host.wait(6);
+      await host.stop();
+      closeSync(fd);
+      change(host);
+      await sleep(KERNEL_TICK_MS);
+      await host.start();
+      await host.wait(2);
+      assert.deepEqual([codes(host), host.losses.length], [[], 1]);
     });
 
   test("is reported once by the next run if its program still had it open", async () => {
