@@ -93,6 +93,11 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
   };
 }
 
+/** The matches that may be symlinks. */
+export function possibleLinks({ isListed, paths, seenFiles }: FoundFiles): readonly string[] {
+  return isListed ? [] : [...new Set(paths).difference(new Set(seenFiles))];
+}
+
 /** The paths that a `rotated` glob matches, and their directories. */
 export interface DeclaredMatches {
   readonly paths: readonly string[];

@@ -35,7 +35,7 @@ suite("a program that switches a symlink to each day's file", () => {
       await agent.run(day(2), { polls: 80 });
       await agent.run(write(3, fileOf(3)), { polls: 1 });
       await agent.run(`${switchTo(3, link)}; ${write(4, link)}`, { polls: 80 });
-      await agent.runWhileStopped(day(5));
+      await agent.restartAfter(day(5));
       await agent.run(write(6, link), { polls: 80 });
       assertShipped(agent, "123456");
     });
@@ -46,12 +46,35 @@ suite("a program that switches a symlink to each day's file", () => {
       entries.unshift({ path, exclude });
       await agent.addFirstEntry();
       await agent.run(write(2, link));
-      await agent.runWhileStopped(write(3, link));
+      await agent.restartAfter(write(3, link));
       await agent.run(`${write(4, link)}; ${day(5)}`, { polls: 80 });
-      await agent.runWhileStopped(":");
+      await agent.restartAfter(":");
       assertShipped(agent, "12345");
     });
   }
+
+  test("is not shipped again by the catch-all once an earlier day is compressed", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "current", exclude }, { path: "log/*" }],
+      before: `mkdir log; ${write(1, fileOf(1))}; ${switchTo(1, "current")}`,
+    });
+    await agent.run(`${write(2, fileOf(2))}; ${switchTo(2, "current")}`, { polls: 80 });
+    await agent.restartAfter(`gzip ${fileOf(1)}`);
+    await agent.run(":", { polls: 80 });
+    assertShipped(agent, "12");
+  });
+
+  test("stays with its entry if each day has a directory", async (t) => {
+    const day = (n: number) =>
+      `mkdir -p 2027/01/0${n}; ${write(n, `2027/01/0${n}/pay.log`)}; ln -sfn 2027/01/0${n}/pay.log current`;
+    const agent = await start(t, {
+      entries: [{ path: "current", exclude }, { path: "2027/**/*.log" }],
+      before: day(1),
+    });
+    agent.tasks.reverse();
+    await agent.run(day(2), { polls: 20 });
+    assertShipped(agent, "12");
+  });
 
   test("leaves a file that the link never leads to to the catch-all, with the first entry's redaction", async (t) => {
     const agent = await start(t, {
@@ -104,8 +127,48 @@ suite("a log with a fixed symlink is shipped by the first entry", () => {
           if (isAdded) await agent.addFirstEntry();
           else agent.tasks.reverse();
           await agent.run(rotate(1), { polls: 80 });
-          await agent.runWhileStopped(rotate(3));
+          await agent.restartAfter(rotate(3));
           await agent.run(write(5, "real/pay.log"), { polls: 80 });
           assertShipped(agent, "012345");
         });
+});
+
+suite("an earlier entry's new link to a running log", () => {
+  const before = "mkdir real links; echo password=1 > real/pay.log";
+  const link = "ln -s ../real/pay.log links";
+
+  test("keeps the log's redaction, and makes no other entry search", async (t) => {
+    const entries = [{ path: "links/*.log" }, { path: "real/pay.log", redact }, { path: "other/*.log" }];
+    const agent = await start(t, { entries, before });
+    const versionOfOther = () => agent.owners.versionFor(agent.tasks[2]!.entry.path);
+    const version = versionOfOther();
+    await agent.run(link, { polls: 20 });
+    await agent.run("echo password=2 >> real/pay.log");
+    assert.equal(versionOfOther(), version);
+    await agent.restartAfter("echo password=3 >> real/pay.log");
+    assertShipped(agent, "123");
+  });
+
+  test("counts no longer once that entry follows no symlinks", async (t) => {
+    const entries: NonNullable<Setup["entries"]>[number][] = [
+      { path: "links/pay.log" },
+      { path: "real/*.log" },
+    ];
+    const agent = await start(t, { entries, before: `${before}; ${link}` });
+    entries[0] = { path: "links/pay.log", followSymlinks: false };
+    await agent.runWhileStopped("echo 2 >> real/pay.log");
+    await agent.run(":", { polls: 20 });
+    assert.deepEqual(agent.lines(), ["password=1", "2"]);
+  });
+
+  test("does not make the catch-all ship the log's archive again", async (t) => {
+    const entries = [{ path: "links/*.log", exclude }, { path: "real/*.log*" }];
+    const agent = await start(t, { entries, before: "mkdir real links; echo 1 > real/pay.log" });
+    await agent.run(link, { polls: 20 });
+    const rotate = "mv real/pay.log real/pay.log.1; sleep 0.03; echo 3 > real/pay.log";
+    await agent.run(`${write(2, "real/pay.log")}; ${rotate}`, { polls: 80 });
+    await agent.restartAfter("gzip real/pay.log.1");
+    await agent.run(":", { polls: 80 });
+    assertShipped(agent, "123");
+  });
 });

@@ -801,9 +801,10 @@ suite("an earlier entry with a directory symlink", () => {
   test("makes no other entry search for a new directory that only it matches", async (t) => {
     const entries = [{ path: "current/*/*.log" }, { path: "current/*.log" }, { path: "r0/*.txt" }];
     const agent = await start(t, { entries, before });
-    const { version } = agent.owners;
+    const versions = () => agent.tasks.map(({ entry }) => agent.owners.versionFor(entry.path));
+    const first = versions();
     await agent.run("mkdir r0/job; echo 1 > r0/job/a.log", { polls: 30 });
-    assert.deepEqual([agent.lines(), agent.owners.version], [["0", "1"], version]);
+    assert.deepEqual([agent.lines(), versions()], [["0", "1"], first]);
   });
 });
 

@@ -5,6 +5,7 @@ import { basename, relative } from "node:path";
 import type { TestContext } from "node:test";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { compileAllowList } from "../../../logagent/files/open.ts";
+import { PathOwners } from "../../../logagent/inputs/file/discovery/owners.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { followPaths } from "../../../logagent/inputs/file/follow-paths.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
@@ -34,7 +35,7 @@ export async function start(
   const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
   // Files have the kernel's times.
   t.mock.method(fixture.clock, "wallMs", Date.now);
-  const deps: TailDeps = {
+  let deps: TailDeps = {
     ...fixture.deps,
     stopGoal,
     ...(held && { held }),
@@ -88,6 +89,15 @@ export async function start(
       else command();
       await followPaths(config(), deps);
       tasks.push(...startTasks());
+      await run(":", { polls: 20 });
+    },
+    /** Like `runWhileStopped`, but the new tasks know no links, and the last entry scans first. */
+    async restartAfter(command: string) {
+      for (const task of tasks.splice(0)) await task.stop({ drain: false, signal: t.signal });
+      exec(command);
+      deps = { ...deps, owners: new PathOwners() };
+      await followPaths(config(), deps);
+      tasks.push(...startTasks().reverse());
       await run(":", { polls: 20 });
     },
     /** Starts the task of an entry that was put in front of the others. */

@@ -4,7 +4,6 @@ import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../..
 import {
   activePathsAbove,
   activePathsOf,
-  changingPartOf,
   isCompressedName,
   pathsBeforeBackup,
   possibleFormerPaths,
@@ -17,8 +16,9 @@ import { POD_VOLUMES_FOLDER, readsVolumes, withLinkedPaths } from "../../../../c
 import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { FileLinks } from "./file-links.ts";
 import { FolderAliases } from "./folder-aliases.ts";
-import { type AliasGroup, KnownLinks } from "./known-links.ts";
+import type { AliasGroup } from "./known-links.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 interface Owner {
@@ -67,7 +67,9 @@ const UNSCANNED_EVERY_MS = 5_000;
 export class PathOwners {
   readonly links: string;
   readonly #aliases = new FolderAliases();
-  readonly #fileLinks = new KnownLinks();
+  readonly #fileLinks = new FileLinks();
+  /** By entry: how often a link to a file has changed which files it owns. */
+  readonly #linkChanges = new Map<string, number>();
   readonly #sink: string;
   #version = 0;
   #nextUnscannedMs = 0;
@@ -122,7 +124,12 @@ export class PathOwners {
     monotonicMs: number,
   ): readonly string[] {
     const changed = this.#order.has(entry) ? this.#aliases.set(entry, realPaths, monotonicMs) : [];
-    return this.#changeOwnersOf(changed.filter((group) => this.#isShared(group)));
+    const shared = changed.filter((group) => this.#isShared(group));
+    if (shared.length > 0) {
+      this.#owners.clear();
+      this.#version += 1;
+    }
+    return shared.flat();
   }
 
   /** Like `setRealPaths`, for those of an entry's files that are symlinks. */
@@ -135,15 +142,13 @@ export class PathOwners {
     const changed = this.#fileLinks.set(entry, targets, monotonicMs);
     const entriesOf = (group: AliasGroup) =>
       new Set(group.flatMap((path) => this.#firstToClaim(this.#aliases.of(path), this.#byFolder) ?? []));
-    return this.#changeOwnersOf(changed.filter((group) => entriesOf(group).size > 1)).map(dirname);
-  }
-
-  #changeOwnersOf(shared: readonly AliasGroup[]): readonly string[] {
-    if (shared.length > 0) {
-      this.#owners.clear();
-      this.#version += 1;
-    }
-    return shared.flat();
+    const shared = changed.filter((group) => entriesOf(group).size > 1);
+    if (shared.length === 0) return [];
+    this.#owners.clear();
+    // On a node with pods, links come and go all the time. Only these entries need a search.
+    for (const owner of shared.flatMap((group) => [...entriesOf(group)]))
+      this.#linkChanges.set(owner.path, (this.#linkChanges.get(owner.path) ?? 0) + 1);
+    return [...new Set(shared.flat().map(dirname))];
   }
 
   /** All known paths of a file, including this one. */
@@ -154,16 +159,14 @@ export class PathOwners {
     return [...new Set(linked.flatMap((one) => this.#aliases.of(one)))];
   }
 
-  /** The links of earlier entries that may be switched to a file, because its name differs from their target's only in a date or number. */
-  earlierLinksTo(entry: string, path: string): readonly string[] {
-    const folders = this.#fileLinks.all.size === 0 ? [] : this.#aliases.of(path).map(dirname);
+  /** The links of earlier entries that lead to a file, or may be switched to it. */
+  earlierLinksTo(entry: string, path: string): IteratorObject<string> {
     const place = this.#order.get(entry)?.place ?? Number.POSITIVE_INFINITY;
-    const isAlike = (target: string) =>
-      folders.includes(dirname(target)) && changingPartOf(target).template === changingPartOf(path).template;
-    const isEarlier = (link: string) => (this.#firstToClaim([link], this.#byFolder)?.place ?? place) < place;
-    return [...this.#fileLinks.all].flatMap(([link, { real }]) =>
-      isAlike(real) && isEarlier(link) ? link : [],
-    );
+    return this.#aliases
+      .of(path)
+      .values()
+      .flatMap((one) => this.#fileLinks.switchableTo(one))
+      .filter((link) => (this.#firstToClaim([link], this.#byFolder)?.place ?? place) < place);
   }
 
   /** Whether two entries may have logs in a directory under different paths. */
@@ -189,9 +192,9 @@ export class PathOwners {
     return now.some((pattern) => !excludePaths.includes(pattern));
   }
 
-  /** Increases each time the owners of paths may have changed. */
-  get version(): number {
-    return this.#version;
+  /** Increases each time the owners of an entry's paths may have changed. */
+  versionFor(entry: string): number {
+    return this.#version + (this.#linkChanges.get(entry) ?? 0);
   }
 
   /** Appends an entry, unless it is already in the order. */
@@ -305,8 +308,11 @@ export class PathOwners {
     return this.#order.get(this.ownerOf(path) ?? EXCLUDED);
   }
 
-  /** The earlier entries of any sink whose log an entry's file may be: before a rotation or a backup, or once a link is switched. */
-  earlierOwnersOf(entry: string, path: string): readonly OwnerConfig[] {
+  /**
+   * The earlier entries of any sink whose log an entry's file may be: before a rotation or a backup, or once a link is switched. If the
+   * path is a link, the entry of its target counts even if it comes later. Otherwise a new link would end that entry's redaction.
+   */
+  otherOwnersOf(entry: string, path: string): readonly OwnerConfig[] {
     const originals = pathsBeforeBackup(path).filter((one) => this.matchesAnyAlias(entry, one));
     const logs = [path, ...originals].flatMap((one) => [one, ...this.formerLogsOf(entry, one)]);
     const paths = logs.flatMap((one) => [
@@ -318,7 +324,10 @@ export class PathOwners {
       [this.#claimant(one, this.#byFolder) ?? [], this.#rotatingTo(one)].flat(),
     );
     const { place = Number.POSITIVE_INFINITY } = this.#order.get(entry) ?? {};
-    return [...new Set(owners)].filter((owner) => owner.place < place).map(({ config }) => config);
+    const target = this.#fileLinks.all.get(path)?.real;
+    const ofTarget = target && this.#firstToClaim(this.#aliases.of(target), this.#byFolder);
+    const others = new Set(owners.filter((owner) => owner.place < place).concat(ofTarget || []));
+    return Array.from(others, ({ config }) => config);
   }
 
   /** Of all known paths of a file, those that the earliest entry matches and does not exclude. Sorted. */

@@ -27,7 +27,7 @@ const MAY_BE_COPY: Origin = { kind: "duplicate", mayBeOwnLog: true };
 
 /**
  * Whether this is a catch-all entry, and the file is a renamed log that its own entry will find and finish. A file with a rotated name
- * stays with that entry. Any other may be in use as a log of its own.
+ * stays with that entry, and so does an earlier target of its symlink. Any other may be in use as a log of its own.
  */
 export function isOwedByEarlierEntry(
   { path, stats }: NamedFile,
@@ -37,17 +37,19 @@ export function isOwedByEarlierEntry(
   const checkpoint = owners.entryCount < 2 ? undefined : registry.checkpointsOf(stats).at(-1);
   if (checkpoint === undefined || [entry.path, EXCLUDED].includes(checkpoint.entry)) return false;
   if (checkpoint.presence !== "present") return false;
+  const logs = owners.pathsOf(checkpoint.path);
+  const isFormerTarget = () =>
+    owners.earlierLinksTo(entry.path, path).some((link) => link === checkpoint.path);
   const isNamedAsRotated = () =>
-    unambiguousActiveNames(basename(path)).includes(basename(checkpoint.path)) ||
-    owners.earlierLinksTo(entry.path, path).includes(checkpoint.path);
+    logs.some((log) => unambiguousActiveNames(basename(path)).includes(basename(log))) || isFormerTarget();
   if (isDone(checkpoint) && !isNamedAsRotated()) return false;
-  const folders = [...owners.aliases.of(checkpoint.path).map(dirname), checkpoint.folder];
+  const folders = [...logs.map(dirname), checkpoint.folder];
   // That entry searches only some subdirectories, but gives up an unfinished file that it does not find.
   const mayBeFound = !isDone(checkpoint) && folders.includes(dirname(dirname(path)));
   if (!folders.includes(dirname(path)) && !mayBeFound) return false;
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
-    owners.matchesAnyAlias(patterns.path, checkpoint.path)
+    logs.some((log) => owners.matchesAnyAlias(patterns.path, log))
   );
 }
 
@@ -80,33 +82,35 @@ export function mayBeOfOtherEntry(file: NamedFile, context: SourceContext): bool
 
 /** A program creates its next file first, and then switches its symlink. */
 function mayBeNextTarget(file: NamedFile, context: SourceContext): boolean {
-  return linksInSinkTo(file.path, context).some(
-    (link) =>
-      isWithin(appearedAtMs(file), LINK_FOLLOWS_MS, context) ||
-      context.isForeign(file.path) ||
-      hasFile(link, file.stats),
-  );
+  const links = linksInSinkTo(file.path, context).toArray();
+  if (links.length === 0) return false;
+  const mayBeLinkedSoon = isWithin(appearedAtMs(file), LINK_FOLLOWS_MS, context);
+  const isKnownTarget = context.isForeign(file.path);
+  const wasJustLinked = () => links.some((link) => hasFile(link, file.stats));
+  return mayBeLinkedSoon || isKnownTarget || wasJustLinked();
 }
 
 /** Whether a symlink has given a new file to an earlier entry, which may still miss it. The link may have been switched again. */
 export function awaitsLinkedEntry(path: string, context: SourceContext): boolean {
-  const stats = linksInSinkTo(path, context).length > 0 ? statOf(path) : undefined;
+  const stats = linksInSinkTo(path, context).some(() => true) ? statOf(path) : undefined;
   if (stats === undefined || context.deps.registry.checkpointsOf(stats).length > 0) return false;
   return mayWait({ path, stats }, inDoubt(COPY_WAIT_MS, context), context);
 }
 
-function linksInSinkTo(path: string, { entry, deps: { owners } }: SourceContext): readonly string[] {
+function linksInSinkTo(path: string, { entry, deps: { owners } }: SourceContext): IteratorObject<string> {
   return owners.earlierLinksTo(entry.path, path).filter((link) => owners.selects(link));
 }
 
 /** The streams that the sink's other entries have of the logs that a file may be a rotated file of. */
-export function foreignStreamsOf({ path }: NamedFile, { entry, deps }: SourceContext): readonly Checkpoint[] {
+export function foreignStreamsOf({ path }: NamedFile, context: SourceContext): readonly Checkpoint[] {
+  const { entry, deps } = context;
   const { owners, checkpoints } = deps;
   if (owners.entryCount < 2) return [];
   const isOther = (other: string) => other !== entry.path && owners.known(other) !== undefined;
   // A catch-all entry ships the rotated files from before the first start as logs of their own.
   const renumbered = isCompressedName(path) ? withLowerCounters(uncompressedPath(path)) : [];
-  const byName = [...owners.formerLogsOf(entry.path, path), ...renumbered]
+  const links = isCompressedName(path) ? linksInSinkTo(uncompressedPath(path), context) : [];
+  const byName = [...owners.formerLogsOf(entry.path, path), ...renumbered, ...links]
     .flatMap((log) => owners.pathsOf(log))
     .flatMap((log) => [...checkpoints.ofPath(log)]);
   const declared = owners

@@ -10,7 +10,7 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
 import { readsVolumes } from "../../../../conf/collect/pod-volumes.ts";
-import { findFiles } from "../../../files/glob-walk.ts";
+import { findFiles, possibleLinks } from "../../../files/glob-walk.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -21,6 +21,8 @@ import type { Streams } from "../task/streams.ts";
 
 /** An entry with more directories is compared with others only by the text of its paths. */
 const FOLDERS_MAX = 256;
+/** Without a scan, links are looked for among this many files of an entry. */
+const FILES_MAX = 4_096;
 
 type Deps = Pick<TailDeps, "owners" | "clock" | "scans">;
 
@@ -54,17 +56,20 @@ export class LinkedPaths {
     const slice = new TimeSlice(this.#deps.clock);
     for (const entry of entries) {
       const changed = this.resolve(entry, await this.#foldersOf(entry, options));
-      options.onResolved?.([...changed, ...this.#resolveLiterals(entry)]);
+      const ofFiles = await this.#resolveFiles(entry, options);
+      options.onResolved?.([...changed, ...ofFiles]);
       if (slice.isOver) await slice.yieldTurn(options);
     }
   }
 
-  /** Only a task's scan finds the links that a wildcard matches. */
-  #resolveLiterals(entry: OwnerConfig): readonly string[] {
+  /** The links of another sink's entry matter only for its redaction. */
+  async #resolveFiles(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
     const { owners, scans, clock } = this.#deps;
-    const globs = mayHaveLinks(entry) ? owners.globsOf(entry.path) : [];
-    const paths = globs.flatMap(({ isLiteral, literalPrefix }) => (isLiteral ? literalPrefix : []));
-    return owners.setLinkTargets(entry.path, targetsOf(paths, scans.mounts), clock.monotonicMs());
+    const { mounts } = scans;
+    const matters = owners.known(entry.path) !== undefined || (entry.redact ?? []).length > 0;
+    const globs = matters && mayHaveLinks(entry) ? owners.globsOf(entry.path) : [];
+    const found = await findFiles(globs, { signal, mounts, filesMax: FILES_MAX, foldersMax: FOLDERS_MAX });
+    return owners.setLinkTargets(entry.path, targetsOf(possibleLinks(found), mounts), clock.monotonicMs());
   }
 
   async #foldersOf(entry: OwnerConfig, { signal }: Abortable): Promise<readonly string[]> {
@@ -118,7 +123,7 @@ export function updateOwnLinks({ entry, deps }: SourceContext, folders: readonly
   reassignIn(new LinkedPaths(deps).resolve(entry, folders), deps);
 }
 
-/** Tells the owners where a task's links to files lead. A known link is read again only for a search. */
+/** Tells the owners where a task's links to files lead. A known link is read again only with `rereadsAll`. */
 export class OwnFileLinks {
   readonly #context: SourceContext;
   #targets: ReadonlyMap<string, string> = new Map();
@@ -127,15 +132,14 @@ export class OwnFileLinks {
     this.#context = context;
   }
 
-  update(paths: readonly string[], { isSearch }: { readonly isSearch: boolean }): void {
+  update(paths: readonly string[], { rereadsAll }: { readonly rereadsAll: boolean }): void {
     const { entry, deps } = this.#context;
-    if (!mayHaveLinks(entry)) return;
-    const kept = isSearch ? new Map<string, string>() : this.#targets;
+    const kept = rereadsAll ? new Map<string, string>() : this.#targets;
     const added = targetsOf(
-      paths.filter((path) => !kept.has(path)),
+      mayHaveLinks(entry) ? paths.filter((path) => !kept.has(path)) : [],
       deps.scans.mounts,
     );
-    if (!isSearch && added.size === 0) return;
+    if (!rereadsAll && added.size === 0) return;
     this.#targets = new Map([...kept, ...added]);
     reassignIn(deps.owners.setLinkTargets(entry.path, this.#targets, deps.clock.monotonicMs()), deps);
   }

@@ -11,7 +11,13 @@ import {
 } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
+import {
+  fileAt,
+  findFiles,
+  literalNameProblem,
+  possibleLinks,
+  type WalkOptions,
+} from "../../../files/glob-walk.ts";
 import { targetOf } from "../../../files/mounts.ts";
 import { withoutOldFiles } from "../../../files/old-files.ts";
 import { ownFileProblem } from "../../../files/open.ts";
@@ -53,7 +59,7 @@ export interface MatchOptions extends Abortable, Pick<WalkOptions, "onFolder"> {
   /** Gets the files that the walk has seen, before the stat that drops those that are gone. */
   readonly onListed?: ((paths: readonly string[]) => void) | undefined;
   /** Gets the matches that may be symlinks, before their owners are looked up. */
-  readonly onLinks?: (paths: readonly string[]) => void;
+  readonly onLinks?: (paths: readonly string[], options: { readonly isPartial: boolean }) => void;
 }
 
 /** Matches an entry's glob, and reports the problems that it meets. */
@@ -114,13 +120,12 @@ export class GlobMatcher {
       excluded: this.#excluded,
     });
     options.onListed?.(found.seenFiles);
-    if (deps.owners.entryCount > 1)
-      options.onLinks?.(found.isListed ? [] : [...new Set(found.paths).difference(new Set(found.seenFiles))]);
+    const isPartial = options.within !== undefined;
+    if (deps.owners.entryCount > 1) options.onLinks?.(possibleLinks(found), { isPartial });
     let present = await this.#statAll(found.paths, options);
     const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
     if (targets.length > 0)
       present = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
-    const isPartial = options.within !== undefined;
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
     const misspelled =
       found.paths.length === 0 && !isPartial ? literalNameProblem(patterns.path, mounts) : undefined;

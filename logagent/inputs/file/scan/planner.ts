@@ -84,7 +84,8 @@ export class ScanPlanner {
 
   constructor(streams: Streams, onListed?: MatchOptions["onListed"]) {
     const links = new OwnFileLinks(streams.context);
-    const onLinks = (paths: readonly string[]) => links.update(paths, { isSearch: this.#isSearchDue });
+    const onLinks: MatchOptions["onLinks"] = (paths, { isPartial }) =>
+      links.update(paths, { rereadsAll: !isPartial && this.#isSearchDue });
     this.#listeners = { onFolder: streams.watches?.enter, onListed, onLinks };
     this.#context = streams.context;
     this.#streams = streams;
@@ -295,8 +296,11 @@ export class ScanPlanner {
   }
 
   get #isSearchDue(): boolean {
-    const { timing, deps } = this.#context;
-    return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.owners.version !== this.#ownersVersion;
+    const { timing, deps, entry } = this.#context;
+    return (
+      deps.clock.monotonicMs() >= timing.nextSearchMs ||
+      deps.owners.versionFor(entry.path) !== this.#ownersVersion
+    );
   }
 
   /**
@@ -324,7 +328,7 @@ export class ScanPlanner {
     },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
-    const { version } = deps.owners;
+    const version = deps.owners.versionFor(entry.path);
     // If the search fails, the next scan repeats it.
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
@@ -439,7 +443,7 @@ export class SameNames {
     const stamp = foldersStamp(folders, clock.wallMs());
     return stamp === undefined
       ? undefined
-      : `${changes} ${own?.version} ${owners.version} ${scans.mounts.version} ${stamp}`;
+      : `${changes} ${own?.version} ${owners.versionFor(context.entry.path)} ${scans.mounts.version} ${stamp}`;
   }
 
   /** Remembers the stamp of a scan that found only the open live files. Pass undefined if it found anything else. */

@@ -28,8 +28,9 @@ export class InheritedRedaction {
   addTo(rules: FileEntry, path: string): FileEntry {
     const owners = this.#owners;
     if (!owners.isRedactionElsewhere(this.#entry.path)) return rules;
-    if (owners.version !== this.#ownersVersion || this.#byPath.size >= PATHS_MAX) this.#byPath.clear();
-    this.#ownersVersion = owners.version;
+    const version = owners.versionFor(this.#entry.path);
+    if (version !== this.#ownersVersion || this.#byPath.size >= PATHS_MAX) this.#byPath.clear();
+    this.#ownersVersion = version;
     const inherited = getOrCompute(this.#byPath, path, () => this.#find(path));
     if (inherited.length === 0) return rules;
     const variants = getOrCompute(this.#variants, rules, () => new Map<readonly Redaction[], FileEntry>());
@@ -38,7 +39,7 @@ export class InheritedRedaction {
   }
 
   #find(path: string): readonly Redaction[] {
-    const others = this.#owners.earlierOwnersOf(this.#entry.path, path);
+    const others = this.#owners.otherOwnersOf(this.#entry.path, path);
     const byText = new Map(
       others.flatMap(({ redact = [] }) => redact).map((rule) => [JSON.stringify(rule), rule]),
     );
