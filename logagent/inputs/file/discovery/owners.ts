@@ -141,7 +141,7 @@ export class PathOwners {
     if (!this.#order.has(entry) || (targets.size === 0 && !this.#fileLinks.has(entry))) return [];
     const changed = this.#fileLinks.set(entry, targets, monotonicMs);
     const entriesOf = (group: AliasGroup) =>
-      new Set(group.flatMap((path) => this.#firstToClaim(this.#aliases.of(path), this.#byFolder) ?? []));
+      new Set(group.flatMap((path) => this.#firstByFolderAlias(path, this.#byFolder) ?? []));
     const shared = changed.filter((group) => entriesOf(group).size > 1);
     if (shared.length === 0) return [];
     this.#owners.clear();
@@ -325,7 +325,7 @@ export class PathOwners {
     );
     const { place = Number.POSITIVE_INFINITY } = this.#order.get(entry) ?? {};
     const target = this.#fileLinks.all.get(path)?.real;
-    const ofTarget = target && this.#firstToClaim(this.#aliases.of(target), this.#byFolder);
+    const ofTarget = target && this.#firstByFolderAlias(target, this.#byFolder);
     const others = new Set(owners.filter((owner) => owner.place < place).concat(ofTarget || []));
     return Array.from(others, ({ config }) => config);
   }
@@ -398,11 +398,15 @@ export class PathOwners {
 
   /** A symlink to a file is a way to ship it to a second sink with other rules, so it gives no claim to an entry of another sink. */
   #firstByAnyPath(path: string, byFolder: PatternIndex<Owner>): Owner | undefined {
-    const firstFor = (one: string) => this.#firstToClaim(this.#aliases.of(one), byFolder) ?? [];
+    const firstFor = (one: string) => this.#firstByFolderAlias(one, byFolder) ?? [];
     const linked = this.pathsOf(path)
       .flatMap(firstFor)
       .filter(({ isElsewhere }) => !isElsewhere);
     return [firstFor(path), linked].flat().sort((a, b) => a.place - b.place)[0];
+  }
+
+  #firstByFolderAlias(path: string, byFolder: PatternIndex<Owner>): Owner | undefined {
+    return this.#firstToClaim(this.#aliases.of(path), byFolder);
   }
 
   #firstToClaim(paths: readonly string[], byFolder: PatternIndex<Owner>): Owner | undefined {

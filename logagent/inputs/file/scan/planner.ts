@@ -215,7 +215,7 @@ export class ScanPlanner {
   }
 
   async #needsSearch(covered: readonly Stream[], { scanResults: matches }: Findings): Promise<boolean> {
-    const searchedAtMs = (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS;
+    const searchedAtMs = this.#unsearchedSinceMs;
     try {
       return await needsSearch({ matches, searchedAtMs }, covered, this.#streams);
     } finally {
@@ -279,10 +279,11 @@ export class ScanPlanner {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;
     const beganAtMs = deps.clock.monotonicMs();
+    if (timing.nextSearchMs === 0) return false;
     // A scan without a search misses the rotated file of a log that has come and gone.
-    const searchedAtMs = (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS;
-    if (this.folders.values().some((folder) => hasChangedSince(folder, searchedAtMs))) return false;
-    if (timing.nextSearchMs === 0 || !(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
+    if (this.folders.values().some((folder) => hasChangedSince(folder, this.#unsearchedSinceMs)))
+      return false;
+    if (!(await this.#sameNames.sweepInPlaceOfSearch(atMs))) return false;
     // The next search is due just before the periodic sweep, and so replaces it. Else each file would be asked twice.
     timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
     this.#searchedAtMs = atMs;
@@ -293,6 +294,11 @@ export class ScanPlanner {
   get #needsFullScan(): boolean {
     const { deps, problems } = this.#context;
     return this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0;
+  }
+
+  /** The earliest file time that the last search may have missed. */
+  get #unsearchedSinceMs(): number {
+    return (this.#searchedAtMs ?? 0) - KERNEL_TICK_MS;
   }
 
   get #isSearchDue(): boolean {
@@ -344,7 +350,7 @@ export class ScanPlanner {
       postponedPaths: this.#racedPaths,
       uncheckedPaths: this.#uncheckedPaths,
       isFirst: this.#isFirstSearch,
-      searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS,
+      searchedAtMs: this.#unsearchedSinceMs,
     });
     options.signal.throwIfAborted();
     this.#uncheckedPaths = new Set(findings.racedPaths);
