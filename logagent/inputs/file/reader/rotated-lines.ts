@@ -1,14 +1,8 @@
-import { closeSync } from "node:fs";
-import type { Abortable } from "../../../../base/async/abort.ts";
-import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
-import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
-import { eachChunk, isCompressed } from "../../../files/decompress.ts";
 import { hashOf, holdsBefore, isSameBytes } from "../../../files/hash.ts";
 import { findHole } from "../../../files/holes.ts";
-import { type OpenLimits, openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { msOf, type NamedFile } from "../../../files/times.ts";
 import { afterLostRows, ignoringLoss } from "../../../pipeline/container/lost-rows.ts";
 import {
   FOLLOWING_BYTES,
@@ -20,10 +14,10 @@ import { LINE_START, type LinePosition } from "../../../pipeline/framing/types.t
 import { protectsText } from "../../../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
 import { type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
-import { DirectoryView } from "../rotation/directory-view.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
+import { endOfPreviousFile } from "./previous-file.ts";
 import { readPreceding, type Shipment } from "./read-chunk.ts";
 
 /** A file waits this long to learn whether rows before it are lost. Then they count as lost. */
@@ -71,23 +65,11 @@ export class RotatedLines {
   }
 
   /** Takes the file's start from the end of the newest rotated file. Docker may have compressed that file. */
-  async searchBefore({ file, checkpoint, abort }: Shipment): Promise<void> {
-    const { context } = this.#streams;
-    const view = new DirectoryView(context, abort);
-    const matches = await view.namedAfter({ path: checkpoint.path, checkpoints: [], active: undefined }, []);
-    const [newest] = matches
-      .flatMap((match) => (match.name.isAppended && view.stat(match)) || [])
-      .filter(
-        ({ stats }) =>
-          stats.ino !== checkpoint.ino &&
-          Math.floor(msOf(stats.mtimeNs)) <= (file.archiveMtimeMs ?? file.mtimeMs),
-      )
-      .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
-    if (newest === undefined) return;
-    const read = () => readTail(newest, context.openLimits, abort);
-    // The queue limits how many archives are decompressed at once.
-    const tail = await (isCompressedName(newest.path) ? context.deps.scans.run(read, abort) : read());
-    if (tail === undefined) return this.#beginAfterLoss(checkpoint);
+  async searchBefore(shipment: Shipment): Promise<void> {
+    const { checkpoint } = shipment;
+    const tail = await endOfPreviousFile(shipment, this.#streams.context, FOLLOWING_BYTES);
+    if (tail === undefined) return;
+    if (tail === "unreadable") return this.#beginAfterLoss(checkpoint);
     const startPosition = startAfterBytes(tail, "auto");
     if (startPosition !== undefined)
       this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
@@ -216,31 +198,6 @@ export class RotatedLines {
       containerFormat(this.#streams.context.settings.rulesOf(checkpoint).container, checkpoint.path) !==
       "none"
     );
-  }
-}
-
-/** The last bytes of a file's or an archive's content. Undefined if it is unreadable. */
-async function readTail(file: NamedFile, limits: OpenLimits, abort: Abortable): Promise<Buffer | undefined> {
-  const opened = openAgain(file, limits);
-  if (opened.kind !== "open") return undefined;
-  const { fd, stats } = opened;
-  try {
-    if (!isCompressed(fd))
-      return bytesAt(fd, Math.max(0, Number(stats.size) - FOLLOWING_BYTES), FOLLOWING_BYTES);
-    const chunks: Buffer[] = [];
-    let length = 0;
-    const isIntact = await eachChunk(fd, abort, (chunk) => {
-      chunks.push(chunk);
-      length += chunk.length;
-      while (length - (chunks[0]?.length ?? 0) >= FOLLOWING_BYTES) length -= chunks.shift()?.length ?? 0;
-      return true;
-    });
-    return isIntact ? Buffer.concat(chunks) : undefined;
-  } catch (error) {
-    if (errorCode(error) !== undefined && !abort.signal.aborted) return undefined;
-    throw error;
-  } finally {
-    closeSync(fd);
   }
 }
 
