@@ -1,4 +1,4 @@
-/** Finds the other half of a container's line that a rotation has split, so that a stored file is framed as it was shipped. */
+/** Finds the other half of a line that a rotation has split, so that a stored file is framed as it was shipped. */
 import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
@@ -9,6 +9,7 @@ import { bytesAt } from "../files/probe.ts";
 import { type Generation, OpenGeneration } from "../inputs/file/generations.ts";
 import { FOLLOWING_BYTES, startAfterBytes } from "../pipeline/container/rotated-lines.ts";
 import { LINE_START, type LinePosition } from "../pipeline/framing/types.ts";
+import type { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
 import { protectsText } from "../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import type { Candidate, StoredFile } from "./stored-files.ts";
@@ -21,20 +22,41 @@ export async function startPositionOf(
 ): Promise<LinePosition> {
   const format = containerFormat(rules.container, logPath);
   if (source === undefined || format === "none") return LINE_START;
-  const { candidate, checkpoint } = source;
-  if (checkpoint?.startPosition !== undefined) return checkpoint.startPosition;
+  if (source.checkpoint?.startPosition !== undefined) return source.checkpoint.startPosition;
+  const tail = protectsText(rules) ? await endOfPreviousFile(source, options) : undefined;
+  return (tail && startAfterBytes(tail, format)) ?? LINE_START;
+}
+
+/** The unfinished end of a plain log's previous file. */
+export async function textBefore(
+  { source, logPath }: StoredFile,
+  pipeline: LinePipeline,
+  options: Abortable,
+): Promise<PipelineInput["previousFile"]> {
+  if (source === undefined || !pipeline.masksTornLines(logPath)) return undefined;
+  const tail = await endOfPreviousFile(source, options).catch((error: unknown) => {
+    if (!(error instanceof CodedError) || error.code === "EMOVED") throw error;
+    return undefined;
+  });
+  return (tail && pipeline.unfinishedEnd(tail)) ?? (source.checkpoint?.startPosition && "lost");
+}
+
+/** Undefined if there is no such file, or if live shipping has found that no line continues. */
+async function endOfPreviousFile(
+  { candidate, checkpoint }: NonNullable<StoredFile["source"]>,
+  options: Abortable,
+): Promise<Buffer | undefined> {
   const wasShippedFromStart =
     checkpoint !== undefined && checkpoint.offset > 0 && checkpoint.account.acked >= checkpoint.offset;
-  if (!protectsText(rules) || wasShippedFromStart) return LINE_START;
+  if (wasShippedFromStart && checkpoint.startPosition === undefined) return undefined;
   const previous = otherFiles(candidate).find(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
   );
-  if (previous === undefined) return LINE_START;
+  if (previous === undefined) return undefined;
   using file = OpenGeneration.open(previous);
   const { fd } = await file.content(options);
-  const tail = bytesAt(fd, Math.max(0, fstatSync(fd).size - FOLLOWING_BYTES), FOLLOWING_BYTES);
-  return startAfterBytes(tail, format) ?? LINE_START;
+  return bytesAt(fd, Math.max(0, fstatSync(fd).size - FOLLOWING_BYTES), FOLLOWING_BYTES);
 }
 
 /** The start of the next file, if live shipping has completed this file's last line with it. */

@@ -25,10 +25,11 @@ import {
 } from "../pipeline/framing/types.ts";
 import { flushDue } from "../pipeline/rules/flush-timeouts.ts";
 import { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
+import { startsText } from "../pipeline/rules/surroundings.ts";
 import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import { RuleScheduler } from "../pipeline/scheduling/rule-scheduler.ts";
-import { followingOf, startPositionOf } from "./adjacent-files.ts";
+import { followingOf, startPositionOf, textBefore } from "./adjacent-files.ts";
 import { LineSearch } from "./line-search.ts";
 import type { StoredFile } from "./stored-files.ts";
 
@@ -98,6 +99,7 @@ export class RecordReader {
     { signal }: Abortable,
   ): AsyncGenerator<RecordRun> {
     const pipeline = this.#pipeline;
+    const { unitBytes } = pipeline;
     const { context, fd, size, isLive, id: fileId, logPath: path, mtimeMs: modifiedAtMs } = this.#file;
     const { clock, ip, machineName: host = hostname() } = context.deps;
     const { texts, metadata, rules } = this.settings;
@@ -139,12 +141,21 @@ export class RecordReader {
         fields: texts.fields,
         metadata,
       };
-      const hole = findAlignedHole(chunk, { base, from: 0, unitBytes: pipeline.unitBytes });
+      const hole = findAlignedHole(chunk, { base, from: 0, unitBytes });
       const end = hole?.from ?? (isAtEnd ? chunk.length : endBeforePossibleHole(chunk));
       const next = isAtEnd && hole === undefined ? await followingOf(this.#file, { signal }) : undefined;
       const following = next === "gone" ? undefined : next;
       const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd && next !== "gone" ? lastFlush : NO_FLUSH;
-      const input = { bytes: chunk, base, preceding, following, from: 0, position, end, flush, origin };
+      const isFirstText = startsText(
+        bytesAt(fd, Math.max(0, base - unitBytes), Math.min(base, unitBytes)),
+        unitBytes,
+      );
+      const adjacent = {
+        following,
+        previousFile: isFirstText ? await textBefore(this.#file, pipeline, { signal }) : undefined,
+        mayBeTorn: this.#file.source?.candidate.role === "rotated",
+      };
+      const input = { bytes: chunk, base, preceding, ...adjacent, from: 0, position, end, flush, origin };
       for await (const output of frameChunk(input, framing, run)) {
         [offset, position] = [output.spans.to, output.position];
         yield { spans: output.spans, chunk, readAtMs };

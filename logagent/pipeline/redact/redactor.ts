@@ -18,6 +18,9 @@ import { type CompiledRules, compileRules, Search } from "./search.ts";
 /** A secret of up to this many bytes is found even if the agent cuts the record in the middle of it. */
 export const SECRET_BYTES_MAX = 16 * 1024;
 
+const LF = 10;
+const REST_OF_LINE: Redactable["part"] = { part: 2, isLast: true, of: "line" };
+
 /** A record's text, and its fields if it was parsed. */
 export interface Redactable extends Text {
   fields: Fields | undefined;
@@ -57,6 +60,8 @@ interface SearchScope {
   readonly counted?: Span;
   /** The record's hints, if it has been scanned already. */
   readonly hintBits?: number;
+  /** The record may be the rest of a line, even if it is not marked as a part. */
+  readonly continuesLine?: boolean;
 }
 
 /**
@@ -107,7 +112,10 @@ export class Redactor {
     if (rest === "unlikely") search.atOpenEnd(whole, this.#withOpening);
     else if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
     if (before === undefined) search.suspect(record.start, record.start + SECRET_BYTES_MAX);
-    this.#redact(record, search, { whole });
+    this.#redact(record, search, {
+      whole,
+      continuesLine: before === undefined || (before.at(-1) ?? LF) !== LF,
+    });
     return true;
   }
 
@@ -161,9 +169,9 @@ export class Redactor {
   }
 
   /** The ranges of a line that is shipped as text, which would expose a field that the entry removes. */
-  #removedRanges(record: Redactable, line: Span): readonly Mask[] {
+  #removedRanges(record: Redactable, line: Span, part: Redactable["part"]): readonly Mask[] {
     const { splitter, isDropped, removedValues, meter } = this.#options;
-    const { fields, part } = record;
+    const { fields } = record;
     if (fields === undefined) return removedValues?.(line, part, this.#rules.forms) ?? [];
     return fields.isPartial && splitter && isDropped
       ? droppedValues(record, fields, { isDropped, splitter, meter })
@@ -183,7 +191,11 @@ export class Redactor {
     return new Span(whole);
   }
 
-  #redact(record: Redactable, search: Search, { whole, counted, hintBits }: SearchScope): Masks | undefined {
+  #redact(
+    record: Redactable,
+    search: Search,
+    { whole, counted, hintBits, continuesLine }: SearchScope,
+  ): Masks | undefined {
     const parsed = this.#parsedAs(record);
     const line = new Span(record.bytes, record.start, record.end);
     const hasHint = search.inText(line, "", 0, hintBits);
@@ -198,7 +210,7 @@ export class Redactor {
     }
     if (whole !== undefined) search.around(whole);
     const found = search.finish(counted ?? line, this.#counts);
-    const dropped = this.#removedRanges(record, line);
+    const dropped = this.#removedRanges(record, line, continuesLine ? REST_OF_LINE : record.part);
     if (found.length + dropped.length === 0) return undefined;
     const ofFields = new MaskedText(new Masks(found), this.#restructuring);
     const ofLine =

@@ -20,7 +20,7 @@ import { framedRuns, LOOK_AHEAD_BYTES, LookAhead } from "./look-ahead.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
 import { RecordRules, type RunFilter, renumberParts } from "./record-rules.ts";
-import { inFile, PRECEDING_BYTES } from "./surroundings.ts";
+import { endsWithinLine, inFile, PRECEDING_BYTES } from "./surroundings.ts";
 import { TextFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
@@ -113,6 +113,17 @@ export class LinePipeline {
     const redacts = this.#entry.redact.length > 0;
     if (isLineStart(position)) return redacts && this.#framing.multiline !== undefined ? PRECEDING_BYTES : 0;
     return redacts || this.#filtersText ? PRECEDING_BYTES : 0;
+  }
+
+  /** Whether `input.previousFile` matters for this file. A runtime rotates a container's log only between rows. */
+  masksTornLines(path: string): boolean {
+    return this.#pipeline.redactor !== undefined && (this.#containers?.formatOf(path) ?? "none") === "none";
+  }
+
+  /** A copy of a file's last bytes, as `input.previousFile` for the next file. Undefined if they end a line. */
+  unfinishedEnd(bytes: Buffer): Buffer | undefined {
+    const end = bytes.subarray(-SECRET_BYTES_MAX);
+    return endsWithinLine(end, this.#framing.coding) ? Buffer.from(end) : undefined;
   }
 
   run(input: PipelineInput): PipelineOutput {

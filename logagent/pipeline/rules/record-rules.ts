@@ -66,7 +66,7 @@ interface ApplyOptions {
   readonly skips: PipelineInput["skips"];
   /** Undefined if the entry has neither `include` nor `exclude`. */
   readonly filtering: RunFilter | undefined;
-  /** Called once, and only if the entry has `redact` rules or `filtering`. */
+  /** Called once, and only if the entry has a redactor or `filtering`. */
   readonly surroundings: () => TextAround;
   /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
@@ -121,7 +121,7 @@ export class RecordRules {
     let skippedRecords = 0;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
-    const around = this.#redacts || filtering !== undefined ? surroundings() : undefined;
+    const around = pipeline.redactor !== undefined || filtering !== undefined ? surroundings() : undefined;
     budget.framed();
     for (; taken < count; taken++) {
       const position = (positions ?? starts)[taken]!;
@@ -186,9 +186,11 @@ export class RecordRules {
       }
       if (isMasked) record.moveTo(PLAIN_MASK);
       else if (pipeline.redactor !== undefined) {
-        const cut = this.#redacts
-          ? around?.surroundingsOf({ index: taken, start, end, part, isTruncated })
-          : undefined;
+        // The rest of a torn line may begin inside a value that the entry removes.
+        const cut =
+          this.#redacts || (taken === 0 && part === undefined)
+            ? around?.surroundingsOf({ index: taken, start, end, part, isTruncated })
+            : undefined;
         // A rejoined record has taken in the end of the text before it.
         const outside =
           cut && before && isRejoined ? { ...cut, before: cut.before?.subarray(0, -before.length) } : cut;

@@ -10,12 +10,15 @@ import { CLOSED, COMPLETE } from "../framing/joiner.ts";
 import type { LineCoding } from "../framing/line-coding.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { type PartMark, STREAM_NAMES } from "../framing/types.ts";
+import { jsonTree } from "../parse/json-scanner.ts";
+import { Span } from "../parse/span.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import type { PipelineInput } from "./types.ts";
 
 /** How much of the file before a chunk is needed. It holds whole rows of a container log, which have up to 16 KiB of text. */
 export const PRECEDING_BYTES = 4 * SECRET_BYTES_MAX;
 
+const TIME_AT_START = /^\[?\d{4}-\d\d-\d\d[T ]\d\d:\d\d/;
 const LF = 10;
 const NO_BYTES = Buffer.alloc(0);
 
@@ -41,7 +44,7 @@ interface Source {
   readonly end: number;
   /** The starts of the records that may continue the text before them, although they are not marked as a part. */
   readonly mayContinue: ReadonlySet<number>;
-  /** The starts of the multiline groups that end only because a split or truncated line follows. */
+  /** The starts of the records that may end early: a multiline group before a split or truncated line, or a line that rotation has torn. */
   readonly interrupted: ReadonlySet<number>;
   /** The ends of the text after which a timeout has ended the multiline group. */
   readonly timeouts: ReadonlySet<number>;
@@ -57,22 +60,40 @@ interface Source {
 
 /** Must be called before `input.starts` is overwritten. */
 export function inFile(input: PipelineInput, found: FoundLines, framing: FramingRules): TextAround {
-  const { bytes, end, flush, starts } = input;
+  const { bytes, end, flush, starts, previousFile } = input;
+  const { mayContinue, interrupted } = besideCuts({ ...found, starts }, framing);
+  const isTorn =
+    flush.final && input.mayBeTorn === true && endsWithinLine(bytes.subarray(0, end), framing.coding);
   const source: Source = {
     bytes,
     end,
-    ...besideCuts({ ...found, starts }, framing),
+    mayContinue,
+    interrupted:
+      isTorn && found.to === end ? new Set([...interrupted, starts[found.count - 1]!]) : interrupted,
     timeouts: new Set(flush.group && !flush.final ? [found.to] : []),
     before: (index) => precedingBytes(input, index, SECRET_BYTES_MAX),
     isLostBefore: (index) => input.preceding === "lost" && index < SECRET_BYTES_MAX,
     hasAllLines: flush.group,
     rest(isGroup) {
-      if (flush.final) return "none";
+      if (flush.final) return isTorn ? "unknown" : "none";
       return flush.partialLine || (isGroup && flush.group) ? "unknown" : "awaited";
     },
   };
   return {
-    surroundingsOf: (record) => surroundingsIn(source, record, framing),
+    surroundingsOf(record) {
+      const around = surroundingsIn(source, record, framing);
+      if (previousFile === undefined || !startsText(source.before(record.start), framing.coding.unitBytes))
+        return around;
+      if (startsLine(framing.decode(bytes.subarray(record.start, record.end)))) return around;
+      const before =
+        previousFile === "lost"
+          ? undefined
+          : framing.multiline
+            ? previousFile
+            : lastLine(previousFile, framing.coding);
+      return { after: NO_BYTES, rest: "none", ...around, before };
+    },
+    // A file may just lack its last newline. So filters don't see the previous one, whose text could drop a whole line.
     earlierTextOf: (record) => earlierTextIn(source, record, framing.coding),
   };
 }
@@ -158,8 +179,24 @@ function earlierTextIn(
   const before = source.before(start);
   const hasBom = coding.byteOrderMark.every((byte, at) => before[at] === byte);
   const line = lastLine(hasBom ? before.subarray(coding.byteOrderMark.length) : before, coding);
-  // A hole ends a line.
-  return line.subarray(-coding.unitBytes).some((byte) => byte !== 0) ? line : undefined;
+  return endsWithinLine(line, coding) ? line : undefined;
+}
+
+/** Whether a file's first record is no rest of a line, even if the previous file lacks its last newline. */
+function startsLine(text: Buffer): boolean {
+  return (
+    TIME_AT_START.test(text.toString("latin1", 0, 20)) || jsonTree(new Span(text))?.root.kind === "object"
+  );
+}
+
+export function endsWithinLine(text: Buffer, coding: LineCoding): boolean {
+  const last = text.subarray(-coding.unitBytes);
+  return !startsText(text, coding.unitBytes) && coding.newline(last, 0, last.length) === -1;
+}
+
+/** Whether the bytes before a position show the start of the file, or a hole. A hole ends a line. */
+export function startsText(before: Buffer, unitBytes: number): boolean {
+  return before.subarray(-unitBytes).every((byte) => byte === 0);
 }
 
 function surroundingsIn(

@@ -14,6 +14,10 @@ export interface PipelineInput {
   readonly preceding?: Buffer | "lost" | undefined;
   /** With the final flush of a rotated container log: the first bytes of the next file, and their hash. */
   readonly following?: { readonly bytes: Buffer; readonly head: JoinedRows["head"] } | undefined;
+  /** If the file's text starts in this chunk: the end of the log's previous file, if that is within a line. Only redaction sees it. */
+  readonly previousFile?: Buffer | "lost" | undefined;
+  /** At a final flush: the rest of an unfinished last line may yet come, in this file or in the next. */
+  readonly mayBeTorn?: boolean;
   /** Where the previous run's spans ended. */
   readonly from: number;
   /** From the previous run for this file. If absent, a line starts at `from`. */

@@ -273,6 +273,19 @@ export function cutLinesScenarioOf(seed: number, delivery: Settings["delivery"])
   };
 }
 
+/** Like {@link cutLinesScenarioOf}, for a plain log whose program writes in blocks. */
+export function tornLinesScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = cutLinesScenarioOf(seed, delivery);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  let isWithinLine = false;
+  const ops = scenario.ops.flatMap((op): Operation[] => {
+    if (op.op === "begin line" || op.op === "end line") isWithinLine = !isWithinLine;
+    if (op.op === "rotate") return [rng.chance(0.7) ? { op: "copytruncate" } : op];
+    return op.op === "append" && isWithinLine ? [] : [op];
+  });
+  return { ...scenario, isContainer: false, openFilesMax: ENOUGH, ops };
+}
+
 /** Like {@link cutLinesScenarioOf}, but each file with a first half is deleted or truncated, often while no agent runs. */
 export function lostHalvesScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = cutLinesScenarioOf(seed, delivery);

@@ -32,6 +32,7 @@ import { LineReport } from "./line-report.ts";
 import { type ChunkRead, isStillInFile, readChunk, type Shipment, takeReadAhead } from "./read-chunk.ts";
 import { RotatedLines } from "./rotated-lines.ts";
 import { type Permit, Throttle } from "./throttle.ts";
+import { mayBeTorn, TornLines } from "./torn-lines.ts";
 
 /** Why shipping ended. */
 export type ShipEnd =
@@ -47,11 +48,11 @@ type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<ShipEnd> {
-  const { context, throttle, rotatedLines } = shipping;
+  const { context, encodings, throttle, rotatedLines, tornLines } = shipping;
   const { chunks, checkpoints } = context.deps;
   const { file, stream, checkpoint } = shipment;
   const { signal } = shipment.abort;
-  if (!shipping.topicTurns.hasTurn(shipment) || shipping.encodings.refuses(shipment)) return "stopped";
+  if (!shipping.topicTurns.hasTurn(shipment) || encodings.refuses(shipment)) return "stopped";
   let needsLarge = false;
   try {
     // The first delivery needs a durable checkpoint. Waiting for it here holds no chunk.
@@ -63,6 +64,8 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
       );
     }
     if (rotatedLines.needsSearch(shipment)) await rotatedLines.searchBefore(shipment);
+    if (tornLines.mustBegin(shipment, encodings.pipelineOf(shipment)))
+      await tornLines.begin(shipment, encodings.pipelineOf(shipment));
     for (;;) {
       signal.throwIfAborted();
       if (file.stream !== stream) return "replaced";
@@ -70,7 +73,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
       if (file.givesWaySinceMs !== undefined) return "stopped";
       if (isHole(shipment.cursor.tail) && !(await skipLongHole(shipment, shipping))) return "replaced";
       const bytes = chunkBytes(shipment, { shipping, needsLarge });
-      const quota = shipping.encodings.pipelineOf(shipment).isCostly ? shipping.chunkQuota : undefined;
+      const quota = encodings.pipelineOf(shipment).isCostly ? shipping.chunkQuota : undefined;
       if (quota?.tryAcquire(bytes) === false) await quota.acquire(bytes, { signal });
       let chunk: Chunk | undefined;
       try {
@@ -180,6 +183,11 @@ async function shipChunk(
   shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
   const isAtEnd = failure === undefined && base + end >= file.size;
+  if (isAtEnd)
+    shipping.tornLines.reachedEnd(shipment, pipeline, {
+      bytes: chunk.bytes.subarray(0, end),
+      to: base + end,
+    });
   const outcome = await deliverLines(shipment, shipping, {
     chunk,
     permit,
@@ -260,6 +268,8 @@ async function deliverLines(
       base,
       preceding: work.preceding,
       following: hole === undefined ? work.following : undefined,
+      previousFile: shipping.tornLines.textBefore(shipment),
+      mayBeTorn: mayBeTorn(shipment),
       from: offset - base,
       position,
       end: hole?.from ?? Math.max(textEnd(work), offset - base),
@@ -464,6 +474,7 @@ export class Shipping {
   readonly throttle: Throttle | undefined;
   readonly report: LineReport;
   readonly rotatedLines: RotatedLines;
+  readonly tornLines: TornLines;
   /** Resolves when the current round of polls has ended. */
   pollsEnded: Promise<void> = Promise.resolve();
 
@@ -480,5 +491,6 @@ export class Shipping {
     this.throttle = entry.rateLimit && new Throttle(entry.rateLimit, streams);
     this.report = new LineReport(context);
     this.rotatedLines = new RotatedLines(streams);
+    this.tornLines = new TornLines(streams);
   }
 }

@@ -21,8 +21,8 @@ export interface TimeRange {
   readonly untilMs: number;
 }
 
-/** Every event has a password. Of one that `cutRow` splits, the second half counts too. */
-export const SECRET = /hunter\d+z|ter0\d+z/;
+/** Every event has a password. Of one that `cutRow` splits, each half counts too. */
+export const SECRET = /hunter\d+z|ter0\d|0000z/;
 
 const LEVELS: readonly Level[] = ["error", "debug", "info", "info", "info"];
 const STACK_TRACE_EVERY = 3;
@@ -82,17 +82,21 @@ export class Events {
 
   /** Half of a line that has `head <n>;` before its password and `tail <n>;` after it. Undefined if the other half is next. */
   cutRow(tag: "P" | "F", atMs: number): Buffer | undefined {
-    if (!this.#settings.isContainer || tag !== (this.#cutRows % 2 === 0 ? "P" : "F")) return undefined;
+    if (tag !== (this.#cutRows % 2 === 0 ? "P" : "F")) return undefined;
     const number = Math.floor(this.#cutRows++ / 2);
     const time = new Date(atMs).toISOString();
     const fields = {
       time,
       level: "info",
       head: `head ${number};`,
-      password: `hunter0${number}z`,
+      password: `hunter0${number}0000z`,
       tail: `tail ${number};`,
     };
     const line = this.#settings.format === "json" ? JSON.stringify(fields) : Object.values(fields).join(" ");
+    if (!this.#settings.isContainer) {
+      const cut = line.indexOf("0000z");
+      return Buffer.from(tag === "P" ? line.slice(0, cut) : `${line.slice(cut)}\n`);
+    }
     const cut = line.indexOf("ter0");
     return Buffer.from(`${time} stderr ${tag} ${tag === "P" ? line.slice(0, cut) : line.slice(cut)}\n`);
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { entrySchema } from "../../../../conf/collect/entry.ts";
 import { RecordReader } from "../../../../logagent/history/read-records.ts";
@@ -38,3 +38,31 @@ test("RecordReader.runs() gives a secret the same hash as live shipping", async 
   ];
   assert.deepEqual({ live: fixture.sink.lines(), replayed }, { live: expected, replayed: expected });
 });
+
+const TORN = {
+  "without live shipping": ["*** paid", "4 items", "card ***"],
+  "after live shipping": ["*** paid", "4 items", "card ***"],
+  "if the first half is gone since": ["***", "4 items"],
+};
+for (const [when, expected] of Object.entries(TORN))
+  for (const hole of [0, 8192])
+    test(`RecordReader.runs() masks a torn line's secret at offset ${hole}, ${when}`, async (t) => {
+      await using fixture = await SourceFixture.open();
+      const path = fixture.path("a.log");
+      writeFileSync(`${path}.1`, "card 41111111");
+      writeFileSync(path, `${"\0".repeat(hole)}11111111 paid\n4 items\n`);
+      const running = fixture.start({ path, redact: [{ preset: "card-number", replacement: "***" }] });
+      if (when !== "without live shipping") await fixture.run(running, 20_000);
+      if (when.includes("gone")) rmSync(`${path}.1`);
+
+      const replayed: string[] = [];
+      for (const candidate of await listCandidates(running.context, () => true, t)) {
+        using file = await openStored(candidate, t);
+        assert.ok(file);
+        for await (const { spans } of new RecordReader(file).runs({ from: 0, to: file.size }, t))
+          for (let at = 0; at < spans.count; at += 1)
+            replayed.push(spans.bytes.toString("utf8", spans.starts[at], spans.ends[at]));
+      }
+      await fixture.stop(running);
+      assert.deepEqual(replayed.sort(), expected);
+    });

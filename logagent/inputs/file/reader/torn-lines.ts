@@ -1,0 +1,89 @@
+import { msOf } from "../../../files/times.ts";
+import { SECOND_PART } from "../../../pipeline/container/rotated-lines.ts";
+import { SECRET_BYTES_MAX } from "../../../pipeline/redact/redactor.ts";
+import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
+import type { PipelineInput } from "../../../pipeline/rules/types.ts";
+import { type Checkpoint, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import type { LogPath } from "../stream/stream.ts";
+import type { Streams } from "../task/streams.ts";
+import { endOfPreviousFile } from "./previous-file.ts";
+import type { Shipment } from "./read-chunk.ts";
+
+/** Where a read has reached the end of a stream. `text` is undefined if a line has ended there. */
+interface StreamEnd {
+  readonly checkpoint: Checkpoint;
+  readonly to: number;
+  readonly text: Buffer | undefined;
+}
+
+/**
+ * `copytruncate` tears a line in two if the program writes in blocks. The halves stay two records, because a file may simply lack
+ * its last newline. But redaction sees the second half after the text of the first. Checkpoints hold no such text.
+ */
+export class TornLines {
+  readonly #streams: Streams;
+  readonly #startedAtMs: number;
+  readonly #latestEnds = new WeakMap<LogPath, StreamEnd>();
+  readonly #textBefore = new WeakMap<Checkpoint, PipelineInput["previousFile"]>();
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+    this.#startedAtMs = streams.context.deps.clock.wallMs();
+  }
+
+  /** Whether {@link begin} must run before the file is read. */
+  mustBegin({ checkpoint, cursor }: Shipment, pipeline: LinePipeline): boolean {
+    return (
+      cursor.offset === 0 && pipeline.masksTornLines(checkpoint.path) && !this.#textBefore.has(checkpoint)
+    );
+  }
+
+  /** Finds the unfinished line, if any, that the file's first line may continue. */
+  async begin(shipment: Shipment, pipeline: LinePipeline): Promise<void> {
+    const { checkpoint } = shipment;
+    const text = await this.#findTextBefore(shipment, pipeline);
+    this.#textBefore.set(checkpoint, text ?? (checkpoint.startPosition && "lost"));
+    if (text !== undefined)
+      this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition: SECOND_PART });
+  }
+
+  /** If the program doesn't write with `O_APPEND`, its text continues after a hole. */
+  textBefore({ checkpoint, cursor }: Shipment): PipelineInput["previousFile"] {
+    return cursor.offset === 0 || isHole(cursor.tail) ? this.#textBefore.get(checkpoint) : undefined;
+  }
+
+  /** `bytes` end at the offset `to`, which is the end of the file. A truncation may leave no copy of them. */
+  reachedEnd(
+    { stream, checkpoint }: Shipment,
+    pipeline: LinePipeline,
+    { bytes, to }: { readonly bytes: Buffer; readonly to: number },
+  ): void {
+    if (!pipeline.masksTornLines(checkpoint.path)) return;
+    const latestMs = this.#latestEnds.get(stream.path)?.checkpoint.startedAtMs ?? 0;
+    if (latestMs <= (checkpoint.startedAtMs ?? latestMs))
+      this.#latestEnds.set(stream.path, { checkpoint, to, text: pipeline.unfinishedEnd(bytes) });
+  }
+
+  async #findTextBefore(shipment: Shipment, pipeline: LinePipeline): Promise<PipelineInput["previousFile"]> {
+    const { stream, checkpoint } = shipment;
+    const { context } = this.#streams;
+    const end = this.#latestEnds.get(stream.path);
+    // An older file that lacks a descriptor doesn't hold up this one for long.
+    if (end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued")) {
+      if (end.to >= end.checkpoint.seen) return end.text;
+      if (end.text !== undefined) return "lost";
+    }
+    // A listing for each new log would cost too much in a directory of jobs.
+    const isNewLog =
+      msOf(checkpoint.birthtimeNs) > this.#startedAtMs &&
+      [...context.deps.checkpoints.ofPath(stream.logPath)].length === 1;
+    const bytes = isNewLog ? undefined : await endOfPreviousFile(shipment, context, SECRET_BYTES_MAX);
+    return bytes === undefined || bytes === "unreadable" ? undefined : pipeline.unfinishedEnd(bytes);
+  }
+}
+
+/** Whether the log has a next file, or its program writes on in this rotated one. A job's output may just lack its last newline. */
+export function mayBeTorn({ file, stream }: Shipment): boolean {
+  const { path, movedAtMs = Number.POSITIVE_INFINITY } = stream;
+  return path.streams.at(-1) !== stream || file.grownAtMs > movedAtMs;
+}

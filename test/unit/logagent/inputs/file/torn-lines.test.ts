@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { appendFileSync, copyFileSync, truncateSync } from "node:fs";
+import { suite, test } from "node:test";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+const CARDS = { redact: [{ preset: "card-number" }] };
+const FIRST_LINE = `${"x".repeat(5000)}\n`;
+
+/** What is shipped of two texts that `copytruncate` separates. */
+async function shipped(
+  rules: object,
+  halves: readonly [string, string],
+  { appends = true, encoding = "utf8" } = {},
+) {
+  await using fixture = await SourceFixture.open();
+  fixture.clock.wallOffsetMs = Date.now();
+  const path = fixture.path("app.log");
+  const first = Buffer.from(FIRST_LINE + halves[0], encoding as BufferEncoding);
+  appendFileSync(path, first);
+  const running = fixture.start({ path, ...rules });
+  await fixture.run(running, 2_000);
+  copyFileSync(path, `${path}.1`);
+  truncateSync(path);
+  await fixture.run(running, 10_000);
+  if (!appends) truncateSync(path, first.length);
+  appendFileSync(path, halves[1], encoding as BufferEncoding);
+  await fixture.run(running, 20_000);
+  await fixture.stop(running);
+  return fixture.sink.lines().slice(1);
+}
+
+suite("a line that copytruncate tears", () => {
+  const halves = ["card 41111111", "11111111 paid\n4 items\n"] as const;
+  const masked = ["card ***", "*** paid", "4 items"];
+
+  test("loses its secret in both halves", async () => assert.deepEqual(await shipped(CARDS, halves), masked));
+
+  test("also if the rest follows a hole", async () =>
+    assert.deepEqual(await shipped(CARDS, halves, { appends: false }), masked));
+
+  test("also in UTF-16", async () =>
+    assert.deepEqual(
+      await shipped({ ...CARDS, encoding: "utf-16le" }, halves, { encoding: "utf16le" }),
+      masked,
+    ));
+
+  test("also if the secret has several lines", async () => {
+    const rules = { redact: [{ pattern: "(?s)BEGIN.*?END" }], multiline: { continuation: "^ " } };
+    const lines = await shipped(rules, ["key BEGIN\n one\n tw", "o\n three END ok\n"]);
+    assert.deepEqual(lines, ["key ***", "*** ok"]);
+  });
+
+  test("does not show the end of a dropped field", async () => {
+    const rules = { parse: { preset: "json" }, dropFields: ["token"] };
+    const lines = await shipped(rules, ['{"token":"hun', 'ter2","user":"ann"}\n{"user":"bob"}\n']);
+    assert.doesNotMatch(`${lines}`, /hun|ter2/);
+    assert.match(`${lines.at(-1)}`, /bob/);
+  });
+});
+
+suite("after a last line that only lacks its newline", () => {
+  test("no text is masked that can't be a part of a secret", async () =>
+    assert.deepEqual(await shipped(CARDS, ["done", "2027-01-01 started\n"]), ["done", "2027-01-01 started"]));
+
+  test("a secret does not extend into a line that starts with a time, or is a JSON object", async () => {
+    const rules = { redact: [{ pattern: "token=\\S+" }] };
+    for (const line of ["2027-01-01T00:00:00Z started", '{"a":1}'])
+      assert.deepEqual(await shipped(rules, ["token=abc", `${line}\n`]), ["***", line]);
+  });
+
+  test("an excluded line does not drop the next", async () =>
+    assert.deepEqual(await shipped({ ...CARDS, exclude: ["debug"] }, ["debug", "info\n"]), ["info"]));
+
+  test("the next line is parsed", async () => {
+    const rules = { parse: { preset: "json" }, dropFields: ["token"] };
+    const lines = await shipped(rules, ['{"user":"ann"}', '{"user":"bob","token":"t"}\n']);
+    assert.deepEqual(
+      lines.map((line) => JSON.parse(line).user),
+      ["ann", "bob"],
+    );
+  });
+});
