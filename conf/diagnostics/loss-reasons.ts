@@ -10,7 +10,7 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],
   [
     "deleted, and still open in another program",
-    "deleted while a program still had it open; if that program writes it, make it reopen its log, or use delaycompress",
+    "deleted while a program still had it open; if that program writes it, make it reopen its log",
   ],
   ["compressed, and damaged", "the compressed file is corrupt"],
   ["gone with the journal of an earlier boot", "the journal of an earlier boot was not kept"],

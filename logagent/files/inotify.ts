@@ -16,7 +16,7 @@ export type InotifyEvent =
       readonly cookie: number;
     }
   /** The watched file has changed, or the watched directory has left its path. */
-  | { readonly kind: "self"; readonly watch: number }
+  | { readonly kind: "self"; readonly watch: number; readonly cause?: "write" | "close" }
   /** The kernel's queue was full, so events of any watch are missing here. */
   | { readonly kind: "overflow" };
 
@@ -41,8 +41,15 @@ export interface Inotify {
   close(): void;
 }
 
+/** Needs an instance of its own, because an inode has only one watch in each. */
+export interface WriterInotify extends Pick<Inotify, "remove" | "read" | "listen" | "close"> {
+  /** Reports each write to a file, and each close by a writer. It outlasts renames, and a deletion until the last program closes the file. */
+  watchWriters(path: string): Added;
+}
+
 const IN = {
   MODIFY: 0x2,
+  CLOSE_WRITE: 0x8,
   MOVED_FROM: 0x40,
   MOVED_TO: 0x80,
   CREATE: 0x100,
@@ -68,7 +75,7 @@ const EVENT_BYTES_MAX = HEADER_BYTES + 256;
 const BUFFER_BYTES = 16 * 1024;
 
 /** Rejects if `koffi` doesn't load, or the user has no inotify instance left. */
-export async function openInotify(): Promise<Inotify> {
+export async function openInotify(): Promise<Inotify & WriterInotify> {
   const { default: koffi } = await import("koffi");
   const libc = koffi.load("libc.so.6");
   const addWatch = libc.func("int inotify_add_watch(int, const char *, uint32_t)");
@@ -93,6 +100,7 @@ export async function openInotify(): Promise<Inotify> {
     watchMove: (folder, { isParent }) =>
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
+    watchWriters: (path) => add(path, IN.MODIFY | IN.CLOSE_WRITE),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];
@@ -116,6 +124,8 @@ function eventAt(bytes: Buffer, at: number): InotifyEvent {
   const watch = bytes.readInt32LE(at);
   const mask = bytes.readUInt32LE(at + 4);
   if ((mask & IN.Q_OVERFLOW) !== 0) return { kind: "overflow" };
+  if ((mask & IN.MODIFY) !== 0) return { kind: "self", watch, cause: "write" };
+  if ((mask & IN.CLOSE_WRITE) !== 0) return { kind: "self", watch, cause: "close" };
   const change = CHANGES.get(mask & NAMES);
   if (change === undefined) return { kind: "self", watch };
   const name = bytes.toString("utf8", at + HEADER_BYTES, bytes.indexOf(0, at + HEADER_BYTES));

@@ -5,6 +5,7 @@ import type { Logger } from "../../base/log/logger.ts";
 import { type Random, systemRandom } from "../../base/random.ts";
 import { allowCompilers } from "../../base/runtime/v8.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
+import { openInotify, type WriterInotify } from "../files/inotify.ts";
 import { MountTable } from "../files/mounts.ts";
 import { type FileRegistry, ScanQueue, Scheduler, type TaskScheduler } from "../inputs/file/public.ts";
 import type { TailDeps } from "../inputs/task.ts";
@@ -23,6 +24,8 @@ export interface Platform extends Pick<TailDeps, "wideFilesMin"> {
   readonly random: Random;
   /** Does not connect. Throws as {@link openSink} does. */
   openOutput(options: SinkOptions, deps: SinkDeps): Output;
+  /** For the rotated files that the agent has closed. */
+  readonly openInotify?: (() => Promise<WriterInotify>) | undefined;
   newScanQueue(config: Pick<AgentConfig, "networkMounts">): ScanQueue;
   newScheduler(logger: Logger, mounts: MountTable): TaskScheduler;
   /** Undefined: all rules run on the main thread. */
@@ -57,6 +60,7 @@ export const systemPlatform: Platform = {
       },
     };
   },
+  openInotify,
   newScanQueue: ({ networkMounts }) =>
     new ScanQueue(new MountTable({ clock: systemClock, allowsNetwork: networkMounts })),
   newScheduler: (logger, mounts) => new Scheduler({ clock: systemClock, logger, mounts }),

@@ -304,6 +304,7 @@ function openRegistry(
       bytesMax: config.deletedFiles.maxBufferBytes,
       folders: scans.folders,
     },
+    openInotify: platform.openInotify,
     clock: platform.clock,
     logger,
   });

@@ -15,7 +15,7 @@ import { KERNEL_TICK_MS } from "../../logagent/files/times.ts";
 import { PathOwners } from "../../logagent/inputs/file/discovery/owners.ts";
 import { ScanQueue } from "../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { startPruning } from "../../logagent/inputs/file/registry/pruner.ts";
-import { FileRegistry } from "../../logagent/inputs/file/registry/registry.ts";
+import { FileRegistry, type FileRegistryOptions } from "../../logagent/inputs/file/registry/registry.ts";
 import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
 import { SourceContext, type TailDeps } from "../../logagent/inputs/file/task/context.ts";
 import { ChunkPool } from "../../logagent/inputs/shared/chunk-pool.ts";
@@ -146,7 +146,13 @@ export class SourceFixture implements AsyncDisposable {
     const { openFilesMax = OPEN_FILES_DEFAULT_MAX, heldDeletedBytesMax: deletedBytesMax } = this.#options;
     const { bufferBytesMax: bytesMax = 0 } = this.#options;
     const buffer = { folder: join(this.folder, "disk-buffer"), bytesMax, folders: this.scans.folders };
-    this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax, buffer });
+    this.registry = new FileRegistry({
+      ...this,
+      openFilesMax,
+      deletedBytesMax,
+      buffer,
+      openInotify: this.#options.openInotify,
+    });
     this.registry.buffer.copies.load();
     startPruning({ ...this, folders: this.scans.folders });
   }
@@ -171,4 +177,6 @@ export interface FixtureOptions {
   readonly openFilesMax?: number;
   /** The disk for the checkpoints. */
   readonly disk?: Disk;
+  /** For closed rotated files. The test must then call `registry.shutDown()`. */
+  readonly openInotify?: FileRegistryOptions["openInotify"];
 }

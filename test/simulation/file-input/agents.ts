@@ -17,6 +17,7 @@ import { ModelInotify } from "./model-inotify.ts";
 import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts";
 import { ModelStandby } from "./model-standby.ts";
 import { ModelStore } from "./model-store.ts";
+import { ModelWriterInotify } from "./model-writer-inotify.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
 import { configOf, type ModelEntry } from "./records/entry.ts";
 import { RecordOracle } from "./records/record-oracle.ts";
@@ -268,7 +269,7 @@ export abstract class Agents {
     const inotify = watched && new ModelInotify(history.world, history.revealed, watched);
     history.revealed.reader = inotify;
     life = await AgentLife.begin({
-      ...(inotify && { inotify, isExt4: !hasImage }),
+      ...(inotify && { inotify, writerInotify: new ModelWriterInotify(history.world), isExt4: !hasImage }),
       ...edges,
       held: this.#standby?.takeOver() ?? new HeldFiles(),
       disk: this.dataDisk.forProcess(),

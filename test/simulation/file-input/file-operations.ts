@@ -111,7 +111,7 @@ export class FileOperations {
     if (op.op === "append to rotated" && !(op.ifOpen && inode.writerFd === undefined))
       this.#append(inode, op);
     if (path === undefined) return;
-    if (op.op === "delete rotated") this.#delete(path);
+    if (op.op === "delete rotated") this.#delete(path, op);
     if (op.op === "move back" && world.at(log) === undefined && !isSymlink(log)) {
       inode.wasRelinked = true;
       world.rename(path, log);

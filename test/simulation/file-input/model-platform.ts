@@ -15,6 +15,7 @@ import type { Output, Platform } from "../../../logagent/runtime/platform.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
 import type { ModelInotify } from "./model-inotify.ts";
+import type { ModelWriterInotify } from "./model-writer-inotify.ts";
 
 /** Some scenarios have more files. */
 const WATCHED_FILES_MAX = 6;
@@ -33,6 +34,7 @@ export interface PlatformOptions {
   /** Default: ext4 if `isWide`, or else overlayfs. */
   readonly isExt4?: boolean;
   readonly inotify?: ModelInotify | undefined;
+  readonly writerInotify?: ModelWriterInotify;
   readonly logger: Logger;
 }
 
@@ -46,12 +48,13 @@ export class ModelPlatform implements Platform {
   /** The errors of work that nobody awaits, and those that the agent only logs. */
   readonly failures: unknown[] = [];
   readonly watcher: Watcher | undefined;
+  readonly openInotify: Platform["openInotify"];
   /** By entry, in the order of their start. */
   readonly tasks = new Map<string, TailTask>();
   readonly #options: PlatformOptions;
 
   constructor(options: PlatformOptions) {
-    const { disk, clock, random, logs, isWide, isExt4 = isWide, inotify, logger } = options;
+    const { disk, clock, random, logs, isWide, isExt4 = isWide, inotify, writerInotify, logger } = options;
     this.#options = options;
     this.disk = new DyingDisk(disk);
     this.clock = {
@@ -67,6 +70,7 @@ export class ModelPlatform implements Platform {
     this.watcher =
       inotify &&
       new Watcher({ clock, logger, watchedFilesMax: WATCHED_FILES_MAX, openInotify: async () => inotify });
+    this.openInotify = writerInotify && (async () => writerInotify);
     if (isWide) this.wideFilesMin = 1;
   }
 

@@ -153,7 +153,7 @@ export type FileOperation =
   | Op<"delete", AtLog & { staysOpen: boolean; withFolder: boolean }>
   /** Removes the symlink, but not its target. The next write creates both anew, as pino-roll does. No seed has it. */
   | Op<"delete symlink", AtLog>
-  | Op<"delete rotated", AtRotated>
+  | Op<"delete rotated", AtRotated & { staysOpen: boolean }>
   | Op<"delete archives">
   /** A provider puts `NAME.gz` into the directory, with an old mtime. With `isPartial`, its second half follows at `write back`. */
   | Op<"deliver archive", { name: string; isPartial: boolean } & Text>

@@ -46,6 +46,8 @@ export interface DiskChange {
 export class World {
   readonly contents: Content[] = [];
   readonly listeners = new Set<(change: DiskChange) => void>();
+  /** Called when a writer closes its file. */
+  readonly closeListeners = new Set<(inode: Inode) => void>();
   readonly folder: string;
   /** The paths that programs log to. */
   readonly logs: readonly string[];
@@ -332,6 +334,7 @@ export class World {
     if (inode.writerFd === undefined) return;
     real.closeSync(inode.writerFd);
     inode.writerFd = undefined;
+    for (const listener of this.closeListeners) listener(inode);
     this.forgetGone();
   }
 

@@ -14,14 +14,16 @@ import type { StreamEvent } from "../stream/transitions.ts";
 import { commitWithoutTask } from "./commit.ts";
 import type { OpenFile } from "./open-file.ts";
 import { CHECKPOINT_RETENTION_MS } from "./pruner.ts";
+import { RotatedWriters, type RotatedWritersOptions } from "./rotated-writers.ts";
 
 /** A program that keeps writing gets a loss record this often, which keeps the alert firing. */
 export const LATE_WRITES_REPORT_MS = 600_000;
 
-interface LateWritesDeps {
+export interface LateWritesDeps {
   readonly checkpoints: CheckpointStore;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly openInotify?: RotatedWritersOptions["openInotify"];
 }
 
 interface Watched extends Pick<Checkpoint, "id" | "entry" | "path"> {
@@ -61,6 +63,8 @@ export function mayStillWrite(
  * It uses `fs.watch`, which needs no rename cookie here, and also works if `koffi` doesn't load.
  */
 export class LateWrites {
+  /** The files that are deleted only after the agent has closed them. */
+  readonly rotated: RotatedWriters;
   readonly #deps: LateWritesDeps;
   /** By checkpoint id. */
   readonly #watched = new Map<string, Watched>();
@@ -71,6 +75,12 @@ export class LateWrites {
 
   constructor(deps: LateWritesDeps) {
     this.#deps = deps;
+    this.rotated = new RotatedWriters({
+      openInotify: deps.openInotify,
+      onLostWrite: ({ id, entry, path }) =>
+        this.#reportWrite(getOrCompute(this.#watched, id, () => ({ id, entry, path }))),
+      onClose: ({ id }) => this.#writerGone(id),
+    });
   }
 
   isWatching({ id }: Checkpoint): boolean {
@@ -113,15 +123,13 @@ export class LateWrites {
     const watcher = unlessSystemError(() => watch(`/proc/self/fd/${file.fd}`, { persistent: false }));
     if (watcher === undefined) return;
     const watched: Watched = { id, entry, path };
-    const end = () => {
-      watcher.close();
-      this.#watched.delete(id);
-    };
-    watcher.on("error", end).on("change", (event) => {
+    // A watcher closes itself at an error.
+    watcher.on("error", () => this.#watched.delete(id));
+    watcher.on("change", (event) => {
       // libuv reports IN_DELETE_SELF as a rename.
       if (event !== "rename") return this.#reportWrite(watched);
-      end();
-      this.#commit(id, { kind: "writerGone" });
+      watcher.close();
+      this.#writerGone(id);
     });
     this.#watched.set(id, watched);
     // Most files have no writer left. A stored `mayHaveWriter` would be a false alarm after a crash.
@@ -137,6 +145,11 @@ export class LateWrites {
     // Only the second turn is sure to follow a poll for I/O.
     await nextTurn();
     await nextTurn();
+  }
+
+  #writerGone(id: string): void {
+    this.#watched.delete(id);
+    this.#commit(id, { kind: "writerGone" });
   }
 
   #reportWrite(watched: Watched): void {

@@ -1,5 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { currentPath } from "../../../files/open.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -16,13 +17,13 @@ import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
 import { DiskBuffer, type DiskBufferOptions } from "./disk-buffer.ts";
-import { LateWrites } from "./late-writes.ts";
+import { LateWrites, type LateWritesDeps } from "./late-writes.ts";
 import type { Eviction, OpenFile } from "./open-file.ts";
 
 /** A deleted file stays open this long after its task has ended, for the next task to take over. */
 export const ORPHAN_WAIT_MS = 60_000;
 
-export interface FileRegistryOptions {
+export interface FileRegistryOptions extends Pick<LateWritesDeps, "openInotify"> {
   readonly checkpoints: CheckpointStore;
   readonly owners: PathOwners;
   readonly openFilesMax: number;
@@ -73,7 +74,10 @@ export class FileRegistry {
 
   add(file: OpenFile, task: object): void {
     if (file.isDecompressed) this.addInFlight(file.checkpoint, task);
-    else this.#files.set(keyOf(file.checkpoint), { file, task });
+    else {
+      this.#files.set(keyOf(file.checkpoint), { file, task });
+      this.lateWrites.rotated.opened(file.checkpoint);
+    }
     this.descriptors.add(file);
   }
 
@@ -115,6 +119,9 @@ export class FileRegistry {
   release(file: OpenFile, checkpoint: Checkpoint = file.checkpoint): void {
     this.buffer.forget(file);
     if (file.isDeleted) this.lateWrites.watch(file, checkpoint);
+    const rotatedPath =
+      file.stream.isActive || file.isNameless ? undefined : unlessSystemError(() => file.path);
+    if (rotatedPath !== undefined) this.lateWrites.rotated.closed(checkpoint, rotatedPath);
     file.release();
   }
 
@@ -209,6 +216,7 @@ export class FileRegistry {
     await this.buffer.flush();
     this.close();
     await this.lateWrites.settled();
+    await this.lateWrites.rotated.close();
   }
 
   /** Closes the orphans. The next run reports the losses of those that an entry owns, because it may find a copy. */

@@ -154,6 +154,7 @@ export class Scanner {
       if (checkpoint?.mayHaveWriter === true && step.scanResult.place.kind !== "taken")
         this.#checkWriter(checkpoint);
       const isRaced = racedPaths.has(logPath);
+      if (checkpoint !== undefined && !isRaced) this.#watchWriters(step, checkpoint);
       const isPostponed = isRaced && (this.#racedScans.get(logPath) ?? 0) < RACED_SCANS_MAX;
       // A new file may belong to another path, so it gets no checkpoint yet.
       if (isPostponed && checkpoint === undefined) continue;
@@ -225,6 +226,12 @@ export class Scanner {
     if (!hasSlot) stream.lacks = "slot";
     if (!isBuffered) streams.archives.hold(stream, file);
     return { stream, state: "queued" };
+  }
+
+  #watchWriters({ action, scanResult: { place } }: Step, checkpoint: Checkpoint): void {
+    const { rotated } = this.#context.deps.registry.lateWrites;
+    if (place.kind === "moved" && action === "rest") rotated.found(checkpoint, place.path);
+    if (place.kind === "gone" || place.kind === "compressed") rotated.gone(checkpoint);
   }
 
   /** A program had the stream's deleted file open when the last run ended. Nothing can find that file again. */

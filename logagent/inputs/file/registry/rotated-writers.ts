@@ -1,0 +1,128 @@
+import type { WriterInotify } from "../../../files/inotify.ts";
+import { statOf } from "../../../files/stat.ts";
+import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+
+/** For one sink. */
+const WATCHES_MAX = 1_024;
+
+export interface RotatedWritersOptions {
+  /** Without it, or if it rejects, nothing is watched. */
+  readonly openInotify: (() => Promise<WriterInotify>) | undefined;
+  /** A program has written to the stream's file, which no search finds any more. */
+  readonly onLostWrite: (checkpoint: Checkpoint) => void;
+  /** That program has closed the file. */
+  readonly onClose: (checkpoint: Checkpoint) => void;
+}
+
+interface Watched {
+  readonly key: string;
+  checkpoint: Checkpoint;
+  /** Where it was last found. */
+  path: string;
+  watch?: number;
+  isGone: boolean;
+  /** It was written since the agent closed it, by a program that has not closed it yet. */
+  hasWriter: boolean;
+}
+
+/**
+ * Watches the rotated files that the agent has closed. A quiet program that was never told to reopen its log may still have one open when
+ * a later rotation deletes it. A search finds its writes until then. Afterwards only a watch that started earlier can show them.
+ */
+export class RotatedWriters {
+  readonly #options: RotatedWritersOptions;
+  /** By {@link stableKeyOf}, oldest first. */
+  readonly #byKey = new Map<string, Watched>();
+  readonly #byWatch = new Map<number, Watched>();
+  #opening: Promise<void> | undefined;
+  #inotify: WriterInotify | undefined;
+
+  constructor(options: RotatedWritersOptions) {
+    this.#options = options;
+  }
+
+  /** Call this when a rotated file is closed. At the limit, it takes the place of the oldest one. */
+  closed(checkpoint: Checkpoint, path: string): void {
+    if (this.#byKey.size >= WATCHES_MAX) this.#remove(this.#byKey.values().find((one) => !one.hasWriter));
+    this.found(checkpoint, path);
+  }
+
+  /** Call this when a scan has found a closed rotated file that is fully shipped. */
+  found(checkpoint: Checkpoint, path: string): void {
+    const { openInotify } = this.#options;
+    const key = stableKeyOf(checkpoint);
+    const known = this.#byKey.get(key);
+    if (known?.isGone === true) this.#endWriter(known);
+    if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false });
+    if (known !== undefined || openInotify === undefined || this.#byKey.size >= WATCHES_MAX) return;
+    const watched = { key, checkpoint, path, isGone: false, hasWriter: false };
+    this.#byKey.set(key, watched);
+    this.#opening ??= openInotify().then(
+      (inotify) => {
+        this.#inotify = inotify;
+        inotify.listen(() => this.#drain());
+      },
+      () => undefined,
+    );
+    void this.#opening.then(() => this.#start(watched));
+  }
+
+  /** Call this when a search has not found a stream, or only its archive. */
+  gone(checkpoint: Checkpoint): void {
+    const watched = this.#byKey.get(stableKeyOf(checkpoint));
+    if (watched?.checkpoint.id !== checkpoint.id || watched.isGone) return;
+    this.#drain();
+    const stats = statOf(watched.path);
+    // A file that is still there has other content now, such as the next copy of its log.
+    if (stats !== undefined && stableKeyOf(stats) === watched.key) this.#remove(watched);
+    watched.isGone = true;
+    if (watched.hasWriter) this.#options.onLostWrite(checkpoint);
+  }
+
+  /** Call this when a file is opened. */
+  opened(checkpoint: Checkpoint): void {
+    if (this.#byKey.size > 0) this.#remove(this.#byKey.get(stableKeyOf(checkpoint)));
+  }
+
+  /** Reports the last writes, and ends all watches. */
+  async close(): Promise<void> {
+    await this.#opening;
+    this.#drain();
+    this.#inotify?.close();
+    this.#inotify = undefined;
+  }
+
+  #start(watched: Watched): void {
+    if (this.#byKey.get(watched.key) !== watched) return;
+    const watch = this.#inotify?.watchWriters(watched.path);
+    // A rename may have put another watched file at the path. The next search tries again.
+    if (typeof watch !== "number" || this.#byWatch.has(watch)) this.#remove(watched);
+    else this.#byWatch.set(watch, Object.assign(watched, { watch }));
+  }
+
+  #drain(): void {
+    for (const event of this.#inotify?.read() ?? []) {
+      if (event.kind !== "self") continue;
+      const watched = this.#byWatch.get(event.watch);
+      if (watched === undefined || event.cause === undefined) this.#remove(watched);
+      else if (event.cause === "close") this.#endWriter(watched);
+      else {
+        watched.hasWriter = true;
+        if (watched.isGone) this.#options.onLostWrite(watched.checkpoint);
+      }
+    }
+  }
+
+  #remove(watched: Watched | undefined): void {
+    if (watched === undefined) return;
+    this.#endWriter(watched);
+    this.#byKey.delete(watched.key);
+    if (watched.watch !== undefined && this.#byWatch.delete(watched.watch))
+      this.#inotify?.remove(watched.watch);
+  }
+
+  #endWriter(watched: Watched): void {
+    if (watched.isGone && watched.hasWriter) this.#options.onClose(watched.checkpoint);
+    watched.hasWriter = false;
+  }
+}

@@ -1,0 +1,60 @@
+import type { Added, InotifyEvent, WriterInotify } from "../../../logagent/files/inotify.ts";
+import type { Inode } from "./inode.ts";
+import type { DiskChange, World } from "./world.ts";
+
+/** An agent's second inotify instance, for its closed rotated files. */
+export class ModelWriterInotify implements WriterInotify {
+  readonly #world: World;
+  readonly #watches = new Map<Inode, number>();
+  readonly #queue: InotifyEvent[] = [];
+  #onReadable: (() => void) | undefined;
+  #lastWatch = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    world.listeners.add(this.#onChange);
+    world.closeListeners.add(this.#onClose);
+  }
+
+  watchWriters(path: string): Added {
+    const inode = this.#world.at(path);
+    if (inode === undefined) return "failed";
+    const watch = this.#watches.get(inode) ?? ++this.#lastWatch;
+    this.#watches.set(inode, watch);
+    return watch;
+  }
+
+  remove(watch: number): void {
+    for (const [inode, one] of this.#watches) if (one === watch) this.#watches.delete(inode);
+  }
+
+  read(): readonly InotifyEvent[] {
+    for (const [inode, watch] of this.#watches)
+      if (!this.#world.inodes.includes(inode)) this.#queue.push({ kind: "self", watch });
+    return this.#queue.splice(0);
+  }
+
+  listen(onReadable: (() => void) | undefined): void {
+    this.#onReadable = onReadable;
+  }
+
+  close(): void {
+    this.#world.listeners.delete(this.#onChange);
+    this.#world.closeListeners.delete(this.#onClose);
+  }
+
+  wake(): void {
+    if (this.#queue.length > 0) this.#onReadable?.();
+  }
+
+  readonly #onChange = ({ inode, from, to, isAttribute }: DiskChange): void => {
+    if (inode !== undefined && (from ?? to ?? isAttribute) === undefined) this.#push(inode, "write");
+  };
+
+  readonly #onClose = (inode: Inode): void => this.#push(inode, "close");
+
+  #push(inode: Inode, cause: "write" | "close"): void {
+    const watch = this.#watches.get(inode);
+    if (watch !== undefined) this.#queue.push({ kind: "self", watch, cause });
+  }
+}

@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  closeSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { suite, type TestContext, test } from "node:test";
+import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { eventually } from "../../../../support/process.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+/** The agent has shipped and closed `app.log.1`, and a program still has it open as `fd`. */
+async function closedUnderWriter(t: TestContext) {
+  const fixture = await SourceFixture.open({ openInotify });
+  fixture.clock.wallMs = Date.now;
+  const path = fixture.path("app.log");
+  const fd = openSync(path, "a");
+  writeSync(fd, "first\n");
+  const running = fixture.start({ path });
+  t.after(async () => {
+    await fixture.stop(running);
+    await fixture.registry.shutDown();
+    await fixture[Symbol.asyncDispose]();
+  });
+  const wait = async (seconds: number) => {
+    for (let passed = 0; passed < seconds; passed += 1) await fixture.step(running, 1_000);
+  };
+  await wait(2);
+  renameSync(path, `${path}.1`);
+  appendFileSync(path, "second\n");
+  await wait(80);
+  const status = () => tailStatus("running", running.context, running.source);
+  assert.equal(status().openFiles, 1);
+  // The kernel's instance opens in real time.
+  await openInotify().then((inotify) => inotify.close());
+  await wait(1);
+  const reports = () => [
+    ...fixture.checkpoints.newestLosses.map(({ reason }) => reason),
+    ...status().problems.map(({ code }) => code),
+  ];
+  return { fixture, fd, rotated: `${path}.1`, wait, reports };
+}
+
+const LOSS = "deleted, and still open in another program";
+
+suite("a rotated file that the agent has closed", () => {
+  test("is reported while its program writes to it after its deletion", async (t) => {
+    const { fd, rotated, wait, reports } = await closedUnderWriter(t);
+    rmSync(rotated);
+    await wait(15);
+    assert.deepEqual(reports(), []);
+    writeSync(fd, "lost\n");
+    await eventually(() => assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]));
+    closeSync(fd);
+    await eventually(() => assert.deepEqual(reports(), [LOSS]));
+  });
+
+  test("is reported until its program closes it, if it was moved out of sight", async (t) => {
+    const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+    mkdirSync(`${fixture.folder}/far`);
+    renameSync(rotated, `${fixture.folder}/far/away`);
+    writeSync(fd, "lost\n");
+    await wait(15);
+    assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]);
+    closeSync(fd);
+    await eventually(() => assert.deepEqual(reports(), [LOSS]));
+  });
+
+  test("is not reported while a script writes another file over it", async (t) => {
+    const { fd, rotated, wait, reports } = await closedUnderWriter(t);
+    writeFileSync(rotated, "");
+    for (let step = 0; step < 3; step += 1) {
+      writeSync(fd, "other content\n");
+      await wait(15);
+    }
+    assert.ok(!reports().includes(LOSS), `${reports()}`);
+    closeSync(fd);
+  });
+});
