@@ -172,3 +172,15 @@ suite("an earlier entry's new link to a running log", () => {
     assertShipped(agent, "123");
   });
 });
+
+test("a hard link to each day's file keeps that file with its entry, even if the catch-all scans first", async (t) => {
+  const day = (number: number) =>
+    `: > log/pay-${number}.log; ln -f log/pay-${number}.log log/current; ${write(number, "log/current")}`;
+  const entries = [{ path: "log/current", exclude }, { path: "log/*.log" }];
+  const agent = await start(t, { entries, before: `mkdir log; ${day(1)}` });
+  agent.tasks.reverse();
+  await agent.run(day(2), { polls: 80 });
+  await agent.restartAfter(day(3));
+  await agent.run(day(4), { polls: 80 });
+  assertShipped(agent, "1234");
+});

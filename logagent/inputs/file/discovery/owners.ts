@@ -276,6 +276,11 @@ export class PathOwners {
     return this.#claimant(path, this.#byFolder)?.config;
   }
 
+  /** Whether an entry of this sink that comes before `entry` ships a file at `path`. */
+  isOwnedBefore(entry: string, path: string): boolean {
+    return (this.#ownerAt(path)?.place ?? Number.POSITIVE_INFINITY) < (this.#order.get(entry)?.place ?? 0);
+  }
+
   /** Whether any other entry has redaction rules. */
   isRedactionElsewhere(entry: string): boolean {
     return this.#redacting.size > (this.#redacting.has(entry) ? 1 : 0);

@@ -97,6 +97,20 @@ export function awaitsLinkedEntry(path: string, context: SourceContext): boolean
   return mayWait({ path, stats }, inDoubt(COPY_WAIT_MS, context), context);
 }
 
+/** Whether a new file has a second name in its directory that an earlier entry matches, as `rotatelogs -L` gives it. */
+export async function isHardLinkedForEarlierEntry(
+  { path, stats }: NamedFile,
+  { entry, deps }: SourceContext,
+): Promise<boolean> {
+  const { owners, registry, scans } = deps;
+  if (owners.entryCount < 2 || registry.checkpointsOf(stats).length > 0) return false;
+  const { path: first = path, otherPaths = [] } =
+    (await scans.folders.list(dirname(path))).files.get(stats.ino) ?? {};
+  return [first, ...otherPaths].some(
+    (name) => owners.isOwnedBefore(entry.path, name) && hasFile(name, stats),
+  );
+}
+
 function linksInSinkTo(path: string, { entry, deps: { owners } }: SourceContext): IteratorObject<string> {
   return owners.earlierLinksTo(entry.path, path).filter((link) => owners.selects(link));
 }

@@ -30,7 +30,11 @@ import type { Problems } from "../../shared/problems.ts";
 import { isTemporaryName } from "../discovery/name-log.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { MatchedFile } from "../rotation/findings.ts";
-import { awaitsLinkedEntry, isOwedByEarlierEntry } from "../rotation/other-entries.ts";
+import {
+  awaitsLinkedEntry,
+  isHardLinkedForEarlierEntry,
+  isOwedByEarlierEntry,
+} from "../rotation/other-entries.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** One scan checks this many paths. Beyond that, the report only says that there may be more. */
@@ -189,6 +193,11 @@ export class GlobMatcher {
       if (there.kind === "none" && deps.volumes !== undefined && isAbsoluteLink(path))
         refused.set(path, problem("symlink-refused", { path, reason: "is an absolute symlink in a volume" }));
       if (there.kind !== "file" || isOwedByEarlierEntry({ path, stats: there.stats }, this.#context))
+        continue;
+      if (
+        !there.stats.hasOneName &&
+        (await isHardLinkedForEarlierEntry({ path, stats: there.stats }, this.#context))
+      )
         continue;
       // Only the check at the open is safe from races. This one keeps a link from claiming the file of another log.
       const real = confine && realPathOf(path);
