@@ -218,6 +218,12 @@ suite("a quiet log gets a new mtime", () => {
   ])
     test(`${command} is no loss`, async (t) => assert.deepEqual(await lostAfter(t, command), []));
 
+  test("behind a symlink, a touch is no loss either, but a job's same output is a possible one", async (t) => {
+    const before = "mkdir real; echo OK > real/a; ln -s real/a a.log";
+    assert.deepEqual(await lostAfter(t, "touch a.log", before), []);
+    assert.deepEqual(await lostAfter(t, "echo OK > a.log", before), ["a.log"]);
+  });
+
   for (const command of [
     "touch a.log; echo OK > a.log",
     "echo OK > a.log; touch a.log",

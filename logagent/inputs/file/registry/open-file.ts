@@ -329,6 +329,11 @@ export class OpenFile implements DescriptorHolder {
     return stats.mtimeMs !== this.#mtimeMs && stats.mtimeMs !== this.#touchedAtMs;
   }
 
+  /** Call this before a read that no poll precedes. The read may change the atime, which {@link hasTimesOfTouch} needs. */
+  noteTimes(): void {
+    unlessSystemError(() => this.#stat());
+  }
+
   /** Whether it has grown since the last poll. */
   hasGrown(): boolean {
     return (unlessSystemError(() => fstatSync(this.fd).size) ?? 0) > this.#fileSize;

@@ -112,16 +112,19 @@ export class WatchList {
   /** Whether an event will report any write since the file's last poll. */
   verify(file: OpenFile): boolean {
     const watcher = this.#files.get(file)?.watcher;
-    if (!this.isTrusted || watcher === undefined || file.hasChanged()) return false;
+    if (watcher === undefined || (!this.isTrusted && this.#verified.has(watcher)) || file.hasChanged())
+      return false;
     this.#verified.add(watcher);
-    return true;
+    return this.isTrusted;
   }
 
   /** Whether the file was verified, and no `write` or truncation has followed. A write through `mmap` raises no event. */
   rulesOutWrite(file: OpenFile): boolean {
     this.#events?.drain();
     const watcher = this.#files.get(file)?.watcher;
-    return watcher !== undefined && this.#verified.has(watcher);
+    if (watcher === undefined || !this.#verified.has(watcher)) return false;
+    // A symlink hides changes of names, but no write from the file's own watch.
+    return this.isTrusted || this.#context.deps.scans.mounts.showsChangesIn(file.path ?? "");
   }
 
   /** Whether the file needs a watch of its own, and none is left. */
