@@ -64,6 +64,9 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
       return (
         origin.kind === "new" &&
         origin.head.length > 0 &&
+        !steps.some(
+          (step) => step.scanResult.logPath === logPath && hasOutgrown(step, msOf(stats.birthtimeNs)),
+        ) &&
         !vanished.has(`${logPath} ${hashOf(origin.head).hash}`)
       );
     return stats.size > 0n && !findings.scanResults.has(fileKeyOf(stats));
@@ -76,6 +79,12 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
     missed: candidates.filter(isMissed),
     problems: [...context.problems.list(), ...binaryFileNotes(context.binaryPaths)],
   };
+}
+
+/** Whether a program wrote to a rotated file after a compressor had deleted it. No hash of the stream then fits the archive. */
+function hasOutgrown({ scanResult: { place, checkpoint } }: Step, archivedAtMs: number): boolean {
+  const { leftAtMs = archivedAtMs, writtenAtMs = 0 } = checkpoint ?? {};
+  return place.kind === "gone" && leftAtMs < archivedAtMs && archivedAtMs < writtenAtMs;
 }
 
 /**
