@@ -135,10 +135,9 @@ export function streamCopiedAtMs(stats: FileStamp, checkpoint: Checkpoint): numb
 
 /** Whether a file no longer has its checkpoint's bytes, or may be closed for that reason at its next poll. */
 export function isReplaced(checkpoint: Checkpoint, file: NamedFile, context: SourceContext): boolean {
-  const open = context.deps.registry.fileOf(file.stats);
-  if (open?.usage === "copied over" || (open?.usage === "emptied" && file.stats.size > 0n)) return true;
+  const usage = context.deps.registry.fileOf(file.stats)?.usage;
+  if (usage === "copied over" || (usage === "emptied" && file.stats.size > 0n)) return true;
   if (!isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;
-  open?.noteTimes();
   return context.peek(file, ({ fd }) => continues(checkpoint, contentOf(fd))) === false;
 }
 

@@ -139,9 +139,11 @@ export class ScanPlanner {
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     for (const [key, file] of present) {
-      // The scan may read a file with a new mtime, and so erase the atime that shows a `touch`.
       const open = streams.context.deps.registry.fileOf(file.stats);
-      if (open !== undefined && open.mtimeMs !== msOf(file.stats.mtimeNs)) streams.quiet.check(open);
+      if (open !== undefined && open.mtimeMs !== msOf(file.stats.mtimeNs)) {
+        open.noteTimes();
+        streams.quiet.check(open);
+      }
       findings.scanResults.set(key, scanResultOf(key, file, streams));
       if (slice.isOver) await slice.yieldTurn(options);
     }
