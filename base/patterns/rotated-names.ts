@@ -10,6 +10,8 @@ const SUFFIXES = new RegExp(
 );
 /** What may follow the suffix: `.log`, `.log.json`. */
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
+/** What people add to the name of a copy, before its extension. */
+const BACKUP_WORD = /[._ -](?:backup|bak|copy|orig|saved?)(?:[._ -]?\d[\d._-]*)?(?=\.[A-Za-z]+$)/i;
 const SEPARATORS = "._-";
 /** A name up to the last extension that has a suffix: `a.log` in `a.log.Mon`. */
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
@@ -162,9 +164,11 @@ export function activePathsAbove(path: string): readonly string[] {
   return above === undefined ? [] : unambiguousActivePaths(above);
 }
 
-/** The paths that a file may be a backup of: `app.log` for `app.log~`, `app.log.~1~` and `old/app.log`. */
+/** The paths that a file may be a backup of: `app.log` for `app.log~`, `app.log.~1~`, `app_backup.log` and `old/app.log`. */
 export function pathsBeforeBackup(path: string): readonly string[] {
-  const plain = uncompressedPath(path).replace(/(?:\.~\d+)?~$/, "");
+  const plain = uncompressedPath(path)
+    .replace(/(?:\.~\d+)?~$/, "")
+    .replace(BACKUP_WORD, "");
   return [plain, pathAbove(plain) ?? path].filter((one) => one !== path);
 }
 

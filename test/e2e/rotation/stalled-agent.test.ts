@@ -899,7 +899,14 @@ suite("a catch-all entry", () => {
         assert.deepEqual(agent.lines().toSorted(), ["old", "password=web"]);
       });
 
-  for (const name of ["pay.log~", "pay.log.~2~", "old/pay.log", "backup/pay.log.bak"])
+  for (const name of [
+    "pay.log~",
+    "pay.log.~2~",
+    "pay_backup.log",
+    "pay-copy-2.log",
+    "old/pay.log",
+    "backup/pay.log.bak",
+  ])
     test(`ships the backup ${name} with the redaction of its log`, async (t) => {
       const agent = await start(t, {
         entries: [{ path: "log/pay.log", redact }, { path: "log/**/*" }],
