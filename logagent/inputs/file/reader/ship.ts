@@ -32,7 +32,7 @@ import { LineReport } from "./line-report.ts";
 import { type ChunkRead, isStillInFile, readChunk, type Shipment, takeReadAhead } from "./read-chunk.ts";
 import { RotatedLines } from "./rotated-lines.ts";
 import { type Permit, Throttle } from "./throttle.ts";
-import { mayBeTorn, TornLines } from "./torn-lines.ts";
+import { TornLines } from "./torn-lines.ts";
 
 /** Why shipping ended. */
 export type ShipEnd =
@@ -269,7 +269,7 @@ async function deliverLines(
       preceding: work.preceding,
       following: hole === undefined ? work.following : undefined,
       previousFile: shipping.tornLines.textBefore(shipment),
-      mayBeTorn: mayBeTorn(shipment),
+      mayBeTorn: shipping.tornLines.mayBeTorn(shipment),
       from: offset - base,
       position,
       end: hole?.from ?? Math.max(textEnd(work), offset - base),

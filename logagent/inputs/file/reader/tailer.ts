@@ -318,8 +318,11 @@ export class Tailer {
     const { size, cursor, checkpoint, grownAtMs, flushed } = file;
     if (size === cursor.offset) return undefined;
     if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
-    const rules = this.#context.settings.rulesOf(checkpoint);
-    const flush = flushDue(timeoutsOfFile(rules, checkpoint.path), nowMs - grownAtMs);
+    const timeouts = timeoutsOfFile(this.#context.settings.rulesOf(checkpoint), checkpoint.path);
+    // A program that has moved on to the next file of a series has rotated this one, although it keeps its path.
+    const isLeft = timeouts.partialLineTimeoutMs === undefined && this.#streams.series.endOf(file, nowMs);
+    if (isLeft && nowMs - grownAtMs >= ROTATE_QUIET_MS) return flushed.final ? undefined : STOP_FLUSH;
+    const flush = flushDue(timeouts, nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
   }
 

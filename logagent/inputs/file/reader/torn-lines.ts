@@ -4,6 +4,7 @@ import { SECRET_BYTES_MAX } from "../../../pipeline/redact/redactor.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
 import { type Checkpoint, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import type { OpenFile } from "../registry/open-file.ts";
 import type { LogPath } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
 import { endOfPreviousFile } from "./previous-file.ts";
@@ -64,10 +65,25 @@ export class TornLines {
       this.#latestEnds.set(stream.path, { checkpoint, to, text: pipeline.unfinishedEnd(bytes) });
   }
 
+  /** Whether the log has a next file, or its program writes on in this rotated one. A job's output may just lack its last newline. */
+  mayBeTorn({ file, stream, flush }: Shipment): boolean {
+    const { path, movedAtMs = Number.POSITIVE_INFINITY } = stream;
+    return (
+      flush.final && (path.streams.at(-1) !== stream || file.grownAtMs > movedAtMs || this.#hasEnded(file))
+    );
+  }
+
+  #hasEnded(file: OpenFile): boolean {
+    return this.#streams.series.endOf(file, this.#streams.context.deps.clock.monotonicMs()) !== undefined;
+  }
+
   async #findTextBefore(shipment: Shipment, pipeline: LinePipeline): Promise<PipelineInput["previousFile"]> {
-    const { stream, checkpoint } = shipment;
-    const { context } = this.#streams;
-    const end = this.#latestEnds.get(stream.path);
+    const { file, stream, checkpoint } = shipment;
+    const { context, series } = this.#streams;
+    const before = series.before(file);
+    const end = this.#latestEnds.get(
+      before !== undefined && this.#hasEnded(before) ? before.stream.path : stream.path,
+    );
     // An older file that lacks a descriptor doesn't hold up this one for long.
     if (end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued")) {
       if (end.to >= end.checkpoint.seen) return end.text;
@@ -80,10 +96,4 @@ export class TornLines {
     const bytes = isNewLog ? undefined : await endOfPreviousFile(shipment, context, SECRET_BYTES_MAX);
     return bytes === undefined || bytes === "unreadable" ? undefined : pipeline.unfinishedEnd(bytes);
   }
-}
-
-/** Whether the log has a next file, or its program writes on in this rotated one. A job's output may just lack its last newline. */
-export function mayBeTorn({ file, stream }: Shipment): boolean {
-  const { path, movedAtMs = Number.POSITIVE_INFINITY } = stream;
-  return path.streams.at(-1) !== stream || file.grownAtMs > movedAtMs;
 }

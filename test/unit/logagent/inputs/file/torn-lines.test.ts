@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { appendFileSync, copyFileSync, truncateSync } from "node:fs";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const CARDS = { redact: [{ preset: "card-number" }] };
@@ -78,5 +80,37 @@ suite("after a last line that only lacks its newline", () => {
       lines.map((line) => JSON.parse(line).user),
       ["ann", "bob"],
     );
+  });
+});
+
+suite("the last line of a dated log, which lacks its newline", () => {
+  async function shippedOf(files: Record<string, string>, rules: object = {}, rest = "") {
+    await using fixture = await SourceFixture.open();
+    const running = fixture.start({ path: fixture.path("*.log"), ...rules });
+    for (const [name, text] of Object.entries(files)) {
+      await sleep(2 * KERNEL_TICK_MS);
+      appendFileSync(fixture.path(name), text);
+      await fixture.run(running, 10_000);
+    }
+    await sleep(2 * KERNEL_TICK_MS);
+    if (rest !== "") appendFileSync(fixture.path(Object.keys(files)[0] ?? ""), rest);
+    await fixture.run(running, 10_000);
+    await fixture.stop(running);
+    return fixture.sink.lines().toSorted();
+  }
+  const days = { "a-20270101.log": "one", "a-20270102.log": "two", "a-20270103.log": "three" };
+
+  test("is shipped once the next day's file has begun", async () =>
+    assert.deepEqual(await shippedOf(days), ["one", "two"]));
+
+  test("is not followed by an empty line if its newline comes after all", async () =>
+    assert.deepEqual(await shippedOf(days, {}, "\nlate\n"), ["late", "one", "two"]));
+
+  test("waits if the next file may be another worker's", async () =>
+    assert.deepEqual(await shippedOf({ "worker-1.log": "one", "worker-2.log": "two\n" }), ["two"]));
+
+  test("loses a secret that continues in the next file", async () => {
+    const files = { "a-20270101.log": "card 41111111", "a-20270102.log": "11111111 paid\n" };
+    assert.deepEqual(await shippedOf(files, CARDS), ["*** paid", "card ***"]);
   });
 });
