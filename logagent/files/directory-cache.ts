@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode, unlessSystemError } from "../../base/errors.ts";
 import { statFile } from "../../base/fs/file-stats.ts";
 import { readFolder } from "../../base/fs/read-folder.ts";
+import { getOrCompute } from "../../base/memoize.ts";
 import type { Checkpoint, FileIdentity } from "../state/checkpoints/checkpoint.ts";
 import type { MountTable } from "./mounts.ts";
 import { statOf } from "./stat.ts";
@@ -66,6 +67,7 @@ interface CachedListing {
 /** Caches directory listings for all tasks of an agent. A directory is read again only when names were added or removed. */
 export class DirectoryCache {
   readonly #cache = new Map<string, CachedListing>();
+  readonly #shared = new Map<string, Promise<DirectoryListing>>();
   readonly #mounts: MountTable;
 
   constructor(mounts: MountTable) {
@@ -86,6 +88,13 @@ export class DirectoryCache {
   /** Drops a listing that has turned out to be stale. */
   forget(folder: string): void {
     this.#cache.delete(folder);
+  }
+
+  /** Like `list`, but joins a call that is in progress. Thousands of files of one directory may ask at once. */
+  listShared(folder: string): Promise<DirectoryListing> {
+    return getOrCompute(this.#shared, folder, () =>
+      this.list(folder).finally(() => this.#shared.delete(folder)),
+    );
   }
 
   async list(folder: string): Promise<DirectoryListing> {

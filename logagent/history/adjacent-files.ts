@@ -23,7 +23,7 @@ export async function startPositionOf(
   const format = containerFormat(rules.container, logPath);
   if (source === undefined || format === "none") return LINE_START;
   if (source.checkpoint?.startPosition !== undefined) return source.checkpoint.startPosition;
-  const tail = protectsText(rules) ? await endOfPreviousFile(source, options) : undefined;
+  const tail = protectsText(rules) ? await endOfStoredBefore(source, options) : undefined;
   return (tail && startAfterBytes(tail, format)) ?? LINE_START;
 }
 
@@ -34,7 +34,7 @@ export async function textBefore(
   options: Abortable,
 ): Promise<PipelineInput["previousFile"]> {
   if (source === undefined || !pipeline.masksTornLines(logPath)) return undefined;
-  const tail = await endOfPreviousFile(source, options).catch((error: unknown) => {
+  const tail = await endOfStoredBefore(source, options).catch((error: unknown) => {
     if (!(error instanceof CodedError) || error.code === "EMOVED") throw error;
     return undefined;
   });
@@ -42,7 +42,7 @@ export async function textBefore(
 }
 
 /** Undefined if there is no such file, or if live shipping has found that no line continues. */
-async function endOfPreviousFile(
+async function endOfStoredBefore(
   { candidate, checkpoint }: NonNullable<StoredFile["source"]>,
   options: Abortable,
 ): Promise<Buffer | undefined> {

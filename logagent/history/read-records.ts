@@ -25,7 +25,7 @@ import {
 } from "../pipeline/framing/types.ts";
 import { flushDue } from "../pipeline/rules/flush-timeouts.ts";
 import { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
-import { startsText } from "../pipeline/rules/surroundings.ts";
+import { isStartOrHole } from "../pipeline/rules/surroundings.ts";
 import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import { RuleScheduler } from "../pipeline/scheduling/rule-scheduler.ts";
@@ -146,7 +146,7 @@ export class RecordReader {
       const next = isAtEnd && hole === undefined ? await followingOf(this.#file, { signal }) : undefined;
       const following = next === "gone" ? undefined : next;
       const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd && next !== "gone" ? lastFlush : NO_FLUSH;
-      const isFirstText = startsText(
+      const isFirstText = isStartOrHole(
         bytesAt(fd, Math.max(0, base - unitBytes), Math.min(base, unitBytes)),
         unitBytes,
       );

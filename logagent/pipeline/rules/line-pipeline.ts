@@ -20,7 +20,7 @@ import { framedRuns, LOOK_AHEAD_BYTES, LookAhead } from "./look-ahead.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
 import { RecordRules, type RunFilter, renumberParts } from "./record-rules.ts";
-import { endsWithinLine, inFile, PRECEDING_BYTES } from "./surroundings.ts";
+import { inFile, PRECEDING_BYTES, unfinishedEnd } from "./surroundings.ts";
 import { TextFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
@@ -122,8 +122,7 @@ export class LinePipeline {
 
   /** A copy of a file's last bytes, as `input.previousFile` for the next file. Undefined if they end a line. */
   unfinishedEnd(bytes: Buffer): Buffer | undefined {
-    const end = bytes.subarray(-SECRET_BYTES_MAX);
-    return endsWithinLine(end, this.#framing.coding) ? Buffer.from(end) : undefined;
+    return unfinishedEnd(bytes, this.#framing);
   }
 
   run(input: PipelineInput): PipelineOutput {

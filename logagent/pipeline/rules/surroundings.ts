@@ -18,7 +18,7 @@ import type { PipelineInput } from "./types.ts";
 /** How much of the file before a chunk is needed. It holds whole rows of a container log, which have up to 16 KiB of text. */
 export const PRECEDING_BYTES = 4 * SECRET_BYTES_MAX;
 
-const TIME_AT_START = /^\[?\d{4}-\d\d-\d\d[T ]\d\d:\d\d/;
+const TIME_AT_START = /^(?:\[|(?:time|ts)="?)?\d{4}-\d\d-\d\d[T ]\d\d:\d\d/;
 const LF = 10;
 const NO_BYTES = Buffer.alloc(0);
 
@@ -82,15 +82,10 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
   return {
     surroundingsOf(record) {
       const around = surroundingsIn(source, record, framing);
-      if (previousFile === undefined || !startsText(source.before(record.start), framing.coding.unitBytes))
+      if (previousFile === undefined || !isStartOrHole(source.before(record.start), framing.coding.unitBytes))
         return around;
       if (startsLine(framing.decode(bytes.subarray(record.start, record.end)))) return around;
-      const before =
-        previousFile === "lost"
-          ? undefined
-          : framing.multiline
-            ? previousFile
-            : lastLine(previousFile, framing.coding);
+      const before = previousFile === "lost" ? undefined : previousFile;
       return { after: NO_BYTES, rest: "none", ...around, before };
     },
     // A file may just lack its last newline. So filters don't see the previous one, whose text could drop a whole line.
@@ -182,20 +177,34 @@ function earlierTextIn(
   return endsWithinLine(line, coding) ? line : undefined;
 }
 
-/** Whether a file's first record is no rest of a line, even if the previous file lacks its last newline. */
-function startsLine(text: Buffer): boolean {
-  return (
-    TIME_AT_START.test(text.toString("latin1", 0, 20)) || jsonTree(new Span(text))?.root.kind === "object"
-  );
+/** A copy of the unfinished line at the end of a file, after the lines before it if they may be in its group. */
+export function unfinishedEnd(
+  bytes: Buffer,
+  { coding, decode, multiline }: FramingRules,
+): Buffer | undefined {
+  const end = bytes.subarray(-SECRET_BYTES_MAX);
+  if (!endsWithinLine(end, coding)) return undefined;
+  const line = lastLine(end, coding);
+  // A pooled copy would keep its whole slab alive.
+  return isJsonObject(decode(line)) ? undefined : Buffer.from(Uint8Array.from(multiline ? end : line).buffer);
 }
 
-export function endsWithinLine(text: Buffer, coding: LineCoding): boolean {
+/** Whether a file's first record is no rest of a line, even if the previous file lacks its last newline. */
+function startsLine(text: Buffer): boolean {
+  return TIME_AT_START.test(text.toString("latin1", 0, 32)) || isJsonObject(text);
+}
+
+function isJsonObject(text: Buffer): boolean {
+  return jsonTree(new Span(text))?.root.kind === "object";
+}
+
+function endsWithinLine(text: Buffer, coding: LineCoding): boolean {
   const last = text.subarray(-coding.unitBytes);
-  return !startsText(text, coding.unitBytes) && coding.newline(last, 0, last.length) === -1;
+  return !isStartOrHole(text, coding.unitBytes) && coding.newline(last, 0, last.length) === -1;
 }
 
 /** Whether the bytes before a position show the start of the file, or a hole. A hole ends a line. */
-export function startsText(before: Buffer, unitBytes: number): boolean {
+export function isStartOrHole(before: Buffer, unitBytes: number): boolean {
   return before.subarray(-unitBytes).every((byte) => byte === 0);
 }
 

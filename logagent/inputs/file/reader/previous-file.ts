@@ -6,7 +6,8 @@ import { eachChunk, isCompressed } from "../../../files/decompress.ts";
 import { openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { msOf } from "../../../files/times.ts";
-import { DirectoryView } from "../rotation/directory-view.ts";
+import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { DirectoryView, type NameMatch } from "../rotation/directory-view.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Shipment } from "./read-chunk.ts";
 
@@ -16,10 +17,17 @@ export async function endOfPreviousFile(
   context: SourceContext,
   count: number,
 ): Promise<Buffer | "unreadable" | undefined> {
-  const view = new DirectoryView(context, abort);
+  const view = new DirectoryView(context, abort, { isShared: true });
   const matches = await view.namedAfter({ path: checkpoint.path, checkpoints: [], active: undefined }, []);
+  const known = [...context.deps.checkpoints.ofPath(checkpoint.path)].flatMap((one) => [
+    stableKeyOf(one),
+    one.archiveKey,
+  ]);
+  // `app.1.log` may be a log of its own.
+  const isRotated = ({ name, identity }: NameMatch) =>
+    name.isAppended || known.includes(stableKeyOf(identity));
   const [newest] = matches
-    .flatMap((match) => (match.name.isAppended && view.stat(match)) || [])
+    .flatMap((match) => (isRotated(match) && view.stat(match)) || [])
     .filter(
       ({ stats }) =>
         stats.ino !== checkpoint.ino &&

@@ -65,12 +65,11 @@ export class TornLines {
       this.#latestEnds.set(stream.path, { checkpoint, to, text: pipeline.unfinishedEnd(bytes) });
   }
 
-  /** Whether the log has a next file, or its program writes on in this rotated one. A job's output may just lack its last newline. */
+  /** Whether the file was rotated. One that is only deleted, or read by `--once`, is a job's output that lacks its last newline. */
   mayBeTorn({ file, stream, flush }: Shipment): boolean {
-    const { path, movedAtMs = Number.POSITIVE_INFINITY } = stream;
-    return (
-      flush.final && (path.streams.at(-1) !== stream || file.grownAtMs > movedAtMs || this.#hasEnded(file))
-    );
+    if (!flush.final) return false;
+    const isRenamed = !stream.isActive && !file.isNameless;
+    return isRenamed || stream.path.streams.at(-1) !== stream || this.#hasEnded(file);
   }
 
   #hasEnded(file: OpenFile): boolean {

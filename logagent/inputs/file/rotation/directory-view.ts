@@ -59,8 +59,10 @@ export class DirectoryView {
   readonly declared: DeclaredFiles;
   readonly #context: SourceContext;
 
-  constructor(context: SourceContext, options: Abortable) {
-    this.list = memoize((folder: string) => context.deps.scans.folders.list(folder));
+  /** With `isShared`, a listing may have begun before the view was made. A search can't use that. */
+  constructor(context: SourceContext, options: Abortable, { isShared = false } = {}) {
+    const { folders } = context.deps.scans;
+    this.list = memoize((folder: string) => (isShared ? folders.listShared(folder) : folders.list(folder)));
     this.#context = context;
     this.declared = new DeclaredFiles(context, options);
   }

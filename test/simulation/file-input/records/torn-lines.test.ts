@@ -70,6 +70,13 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       assert.equal((await halvesOf({ ...settings, ops })).at(-1), "*** tail 0;");
     });
 
+    test("keeps its secret if the program moves on to the next dated file", async () => {
+      const [first, second] = [{ log: "app-20270101.log" }, { log: "app-20270102.log" }];
+      const ops = [{ ...begin, ...first }, ...polls, { ...end, ...second }, ...polls];
+      const halves = await halvesOf({ ...settings, glob: "app-*.log", ops });
+      assert.deepEqual(halves.toSorted(), ["*** tail 0;", "head 0; ***"]);
+    });
+
     test(`arrives without its secret in ${SEEDS} histories`, async () => {
       for (let seed = 1; seed <= SEEDS; seed += 1) {
         const halves = await halvesOf(tornLinesScenarioOf(seed, delivery));

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, truncateSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, renameSync, truncateSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-const CARDS = { redact: [{ preset: "card-number" }] };
+const CARDS = { redact: [{ preset: "card-number" as const, replacement: "***" }] };
 const FIRST_LINE = `${"x".repeat(5000)}\n`;
 
 /** What is shipped of two texts that `copytruncate` separates. */
@@ -60,7 +60,73 @@ suite("a line that copytruncate tears", () => {
   });
 });
 
+suite("a torn line keeps its secret", () => {
+  test("if the copy keeps its extension, and the task restarts before the rest", async () => {
+    await using fixture = await SourceFixture.open();
+    fixture.clock.wallOffsetMs = Date.now();
+    const path = fixture.path("app.log");
+    for (const step of [
+      () => appendFileSync(path, `${FIRST_LINE}card 41111111`),
+      () => appendFileSync(path, "11111111 paid\n"),
+    ]) {
+      step();
+      const running = fixture.start({ path, ...CARDS });
+      await fixture.run(running, 2_000);
+      if (!existsSync(fixture.path("app.1.log"))) {
+        copyFileSync(path, fixture.path("app.1.log"));
+        truncateSync(path);
+      }
+      await fixture.run(running, 80_000);
+      await fixture.stop(running);
+    }
+    assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", "*** paid"]);
+  });
+
+  test("if the log is renamed long before its next file appears", async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("app.log");
+    appendFileSync(path, "card 41111111");
+    const running = fixture.start({ path, ...CARDS });
+    await fixture.run(running, 2_000);
+    renameSync(path, `${path}.1`);
+    await fixture.run(running, 30_000);
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), ["card ***"]);
+  });
+
+  test("if it is logfmt, and torn in the name of a dropped field", async () => {
+    const rules = { parse: { preset: "logfmt" }, dropFields: ["token"] };
+    const lines = await shipped(rules, ["user=ann tok", "en=hunter2 level=info\n"]);
+    assert.doesNotMatch(`${lines}`, /hunter2/);
+    assert.match(`${lines.at(-1)}`, /info/);
+  });
+});
+
+test("the files of a directory share the listing that looks for their previous files", async (t) => {
+  await using fixture = await SourceFixture.open();
+  fixture.clock.wallOffsetMs = Date.now() + 1_000;
+  for (let file = 0; file < 200; file += 1) appendFileSync(fixture.path(`${file}x.log`), "line\n");
+  const list = fixture.scans.folders.list.bind(fixture.scans.folders);
+  let listings = 0;
+  t.mock.method(fixture.scans.folders, "list", async (folder: string) => {
+    listings += 1;
+    await sleep(20);
+    return await list(folder);
+  });
+  const running = fixture.start({ path: fixture.path("*.log"), ...CARDS });
+  await fixture.run(running, 3_000);
+  await fixture.stop(running);
+  assert.equal(fixture.sink.lines().length, 200);
+  assert.ok(listings < 100, `${listings} listings`);
+});
+
 suite("after a last line that only lacks its newline", () => {
+  test("a whole JSON object, or a hole, masks no unparsed line", async () => {
+    const rules = { parse: { preset: "json" }, dropFields: ["token"] };
+    assert.match(`${await shipped(rules, ['{"a":1}', "cannot bind\n"])}`, /cannot bind/);
+    assert.match(`${await shipped(rules, ["", "cannot bind\n"], { appends: false })}`, /cannot bind/);
+  });
+
   test("no text is masked that can't be a part of a secret", async () =>
     assert.deepEqual(await shipped(CARDS, ["done", "2027-01-01 started\n"]), ["done", "2027-01-01 started"]));
 
