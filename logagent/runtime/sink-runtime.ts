@@ -242,7 +242,13 @@ export function openSupervisor(
   const tapped = (sink: TailDeps["sink"]) => taps.wrap(sink, (path) => !untapped.has(path));
   const descriptors = descriptorsOfProcess();
   const registry = parts.registry ?? openRegistry(config, parts);
-  startPruning({ checkpoints, folders: scans.folders, clock, logger });
+  startPruning({
+    checkpoints,
+    folders: scans.folders,
+    isWatched: (one) => registry.lateWrites.rotated.isWatching(one),
+    clock,
+    logger,
+  });
   const deps = {
     ...rest,
     sink: tapped(parts.sink),

@@ -154,7 +154,8 @@ export class SourceFixture implements AsyncDisposable {
       openInotify: this.#options.openInotify,
     });
     this.registry.buffer.copies.load();
-    startPruning({ ...this, folders: this.scans.folders });
+    const { rotated } = this.registry.lateWrites;
+    startPruning({ ...this, folders: this.scans.folders, isWatched: (one) => rotated.isWatching(one) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -76,6 +76,7 @@ export class LateWrites {
   constructor(deps: LateWritesDeps) {
     this.#deps = deps;
     this.rotated = new RotatedWriters({
+      logger: deps.logger,
       openInotify: deps.openInotify,
       onLostWrite: ({ id, entry, path }) =>
         this.#reportWrite(getOrCompute(this.#watched, id, () => ({ id, entry, path }))),

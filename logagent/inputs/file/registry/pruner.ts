@@ -18,6 +18,8 @@ export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 interface PrunerDeps {
   readonly checkpoints: CheckpointStore;
   readonly folders: Folders;
+  /** Whether a write to a deleted file may yet need this checkpoint for its loss record. */
+  readonly isWatched?: (checkpoint: Checkpoint) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -38,7 +40,9 @@ export function startPruning(deps: PrunerDeps): void {
       seenAtMs < nowMs - retentionMs(path) && (mayHaveWriter !== true || seenAtMs < startedAtMs);
     const locate = streamLocator(deps.folders);
     const gone: Checkpoint[] = [];
-    for (const checkpoint of [...checkpoints.all()].filter(isStale))
+    for (const checkpoint of [...checkpoints.all()].filter(
+      (one) => isStale(one) && deps.isWatched?.(one) !== true,
+    ))
       if ((await locate(checkpoint)).kind === "gone" && !isInEmptyContainerFolder(checkpoint.path))
         gone.push(checkpoint);
     // Some may have been seen again while the directories were listed.

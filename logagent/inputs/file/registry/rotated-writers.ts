@@ -1,3 +1,5 @@
+import { errorMessage } from "../../../../base/errors.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
 import type { WriterInotify } from "../../../files/inotify.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
@@ -6,6 +8,7 @@ import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpo
 const WATCHES_MAX = 1_024;
 
 export interface RotatedWritersOptions {
+  readonly logger: Logger;
   /** Without it, or if it rejects, nothing is watched. */
   readonly openInotify: (() => Promise<WriterInotify>) | undefined;
   /** A program has written to the stream's file, which no search finds any more. */
@@ -49,7 +52,7 @@ export class RotatedWriters {
 
   /** Call this when a scan has found a closed rotated file that is fully shipped. */
   found(checkpoint: Checkpoint, path: string): void {
-    const { openInotify } = this.#options;
+    const { openInotify, logger } = this.#options;
     const key = stableKeyOf(checkpoint);
     const known = this.#byKey.get(key);
     if (known?.isGone === true) this.#endWriter(known);
@@ -62,7 +65,8 @@ export class RotatedWriters {
         this.#inotify = inotify;
         inotify.listen(() => this.#drain());
       },
-      () => undefined,
+      (error) =>
+        logger.warn({ reason: errorMessage(error) }, "cannot watch closed rotated files for late writes"),
     );
     void this.#opening.then(() => this.#start(watched));
   }
@@ -77,6 +81,10 @@ export class RotatedWriters {
     if (stats !== undefined && stableKeyOf(stats) === watched.key) this.#remove(watched);
     watched.isGone = true;
     if (watched.hasWriter) this.#options.onLostWrite(checkpoint);
+  }
+
+  isWatching(checkpoint: Checkpoint): boolean {
+    return this.#byKey.get(stableKeyOf(checkpoint))?.checkpoint.id === checkpoint.id;
   }
 
   /** Call this when a file is opened. */

@@ -11,6 +11,10 @@ import {
 } from "node:fs";
 import { suite, type TestContext, test } from "node:test";
 import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import {
+  CHECKPOINT_RETENTION_MS,
+  PRUNE_INTERVAL_MS,
+} from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { eventually } from "../../../../support/process.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
@@ -59,6 +63,19 @@ suite("a rotated file that the agent has closed", () => {
     await eventually(() => assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]));
     closeSync(fd);
     await eventually(() => assert.deepEqual(reports(), [LOSS]));
+  });
+
+  test("gets a loss record even if that write comes days later", async (t) => {
+    const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+    rmSync(rotated);
+    await wait(15);
+    fixture.clock.wallMs = () => Date.now() + 2 * CHECKPOINT_RETENTION_MS;
+    fixture.clock.advance(PRUNE_INTERVAL_MS);
+    appendFileSync(fixture.path("app.log"), "third\n");
+    await wait(15);
+    writeSync(fd, "lost\n");
+    await eventually(() => assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]));
+    closeSync(fd);
   });
 
   test("is reported until its program closes it, if it was moved out of sight", async (t) => {
