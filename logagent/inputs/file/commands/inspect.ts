@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import { hashOf } from "../../../files/hash.ts";
+import { hashOf, isSameBytes } from "../../../files/hash.ts";
 import { binaryFileNotes } from "../../../files/system-binaries.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
@@ -65,7 +65,8 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
         origin.kind === "new" &&
         origin.head.length > 0 &&
         !steps.some(
-          (step) => step.scanResult.logPath === logPath && hasOutgrown(step, msOf(stats.birthtimeNs)),
+          (step) =>
+            step.scanResult.logPath === logPath && hasOutgrown(step, origin.head, msOf(stats.birthtimeNs)),
         ) &&
         !vanished.has(`${logPath} ${hashOf(origin.head).hash}`)
       );
@@ -81,10 +82,17 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   };
 }
 
-/** Whether a program wrote to a rotated file after a compressor had deleted it. No hash of the stream then fits the archive. */
-function hasOutgrown({ scanResult: { place, checkpoint } }: Step, archivedAtMs: number): boolean {
-  const { leftAtMs = archivedAtMs, writtenAtMs = 0 } = checkpoint ?? {};
-  return place.kind === "gone" && leftAtMs < archivedAtMs && archivedAtMs < writtenAtMs;
+/** Whether a program wrote to a rotated file after a compressor had deleted it. At most the fingerprint then fits the archive. */
+function hasOutgrown(
+  { scanResult: { place, checkpoint } }: Step,
+  head: Buffer,
+  archivedAtMs: number,
+): boolean {
+  if (place.kind !== "gone" || checkpoint === undefined) return false;
+  const { fingerprint, leftAtMs = archivedAtMs, writtenAtMs = 0 } = checkpoint;
+  const mayFit =
+    head.length < fingerprint.length || isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
+  return mayFit && leftAtMs < archivedAtMs && archivedAtMs < writtenAtMs;
 }
 
 /**
