@@ -16,7 +16,7 @@ export type InotifyEvent =
       readonly cookie: number;
     }
   /** The watched file has changed, or the watched directory has left its path. */
-  | { readonly kind: "self"; readonly watch: number; readonly cause?: "write" | "close" }
+  | { readonly kind: "self"; readonly watch: number; readonly cause?: "open" | "write" | "close" }
   /** The kernel's queue was full, so events of any watch are missing here. */
   | { readonly kind: "overflow" };
 
@@ -43,13 +43,14 @@ export interface Inotify {
 
 /** Needs an instance of its own, because an inode has only one watch in each. */
 export interface WriterInotify extends Pick<Inotify, "remove" | "read" | "listen" | "close"> {
-  /** Reports each write to a file, and each close by a writer. It outlasts renames, and a deletion until the last program closes the file. */
+  /** Reports each open of a file, each write, and each close by a writer. It outlasts renames, and a deletion until the last program closes the file. */
   watchWriters(path: string): Added;
 }
 
 const IN = {
   MODIFY: 0x2,
   CLOSE_WRITE: 0x8,
+  OPEN: 0x20,
   MOVED_FROM: 0x40,
   MOVED_TO: 0x80,
   CREATE: 0x100,
@@ -66,6 +67,11 @@ const CHANGES: ReadonlyMap<number, NameChange> = new Map([
   [IN.DELETE, "deleted"],
   [IN.MOVED_FROM, "moved-from"],
   [IN.MOVED_TO, "moved-to"],
+]);
+const CAUSES: ReadonlyMap<number, "open" | "write" | "close"> = new Map([
+  [IN.OPEN, "open"],
+  [IN.MODIFY, "write"],
+  [IN.CLOSE_WRITE, "close"],
 ]);
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
 
@@ -100,7 +106,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
     watchMove: (folder, { isParent }) =>
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
-    watchWriters: (path) => add(path, IN.MODIFY | IN.CLOSE_WRITE),
+    watchWriters: (path) => add(path, IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];
@@ -124,8 +130,8 @@ function eventAt(bytes: Buffer, at: number): InotifyEvent {
   const watch = bytes.readInt32LE(at);
   const mask = bytes.readUInt32LE(at + 4);
   if ((mask & IN.Q_OVERFLOW) !== 0) return { kind: "overflow" };
-  if ((mask & IN.MODIFY) !== 0) return { kind: "self", watch, cause: "write" };
-  if ((mask & IN.CLOSE_WRITE) !== 0) return { kind: "self", watch, cause: "close" };
+  const cause = CAUSES.get(mask);
+  if (cause !== undefined) return { kind: "self", watch, cause };
   const change = CHANGES.get(mask & NAMES);
   if (change === undefined) return { kind: "self", watch };
   const name = bytes.toString("utf8", at + HEADER_BYTES, bytes.indexOf(0, at + HEADER_BYTES));

@@ -109,12 +109,18 @@ export class RotatedWriters {
   }
 
   #drain(): void {
-    for (const event of this.#inotify?.read() ?? []) {
-      if (event.kind !== "self") continue;
-      const watched = this.#byWatch.get(event.watch);
-      if (watched === undefined || event.cause === undefined) this.#remove(watched);
-      else if (event.cause === "close") this.#endWriter(watched);
-      else {
+    const events = (this.#inotify?.read() ?? []).filter((event) => event.kind === "self");
+    // A file that can be opened was only moved away, and whoever changes it there is not its program. The kernel may report
+    // the truncation of `O_TRUNC` before its open.
+    for (const { watch, cause } of events) {
+      const watched = this.#byWatch.get(watch);
+      if (cause === "open" && watched?.isGone === true && !watched.hasWriter) this.#remove(watched);
+    }
+    for (const { watch, cause } of events) {
+      const watched = this.#byWatch.get(watch);
+      if (watched === undefined || cause === undefined) this.#remove(watched);
+      else if (cause === "close") this.#endWriter(watched);
+      else if (cause === "write") {
         watched.hasWriter = true;
         if (watched.isGone) this.#options.onLostWrite(watched.checkpoint);
       }

@@ -89,6 +89,17 @@ suite("a rotated file that the agent has closed", () => {
     await eventually(() => assert.deepEqual(reports(), [LOSS]));
   });
 
+  for (const flag of ["w", "r+"])
+    test(`is not reported if it is moved out of sight, and later opened with ${flag} and overwritten`, async (t) => {
+      const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+      closeSync(fd);
+      renameSync(rotated, `${fixture.folder}/archived`);
+      await wait(15);
+      writeFileSync(`${fixture.folder}/archived`, "noise", { flag });
+      await fixture.registry.lateWrites.rotated.close();
+      assert.deepEqual(reports(), []);
+    });
+
   test("is not reported while a script writes another file over it", async (t) => {
     const { fd, rotated, wait, reports } = await closedUnderWriter(t);
     writeFileSync(rotated, "");
