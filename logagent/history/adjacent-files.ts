@@ -6,7 +6,7 @@ import { containerFormat } from "../../conf/collect/containers.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { isSameBytes } from "../files/hash.ts";
 import { bytesAt } from "../files/probe.ts";
-import { type Generation, OpenGeneration } from "../inputs/file/generations.ts";
+import { type Generation, OpenGeneration, previousInSeries } from "../inputs/file/generations.ts";
 import { FOLLOWING_BYTES, startAfterBytes } from "../pipeline/container/rotated-lines.ts";
 import { LINE_START, type LinePosition } from "../pipeline/framing/types.ts";
 import type { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
@@ -49,10 +49,11 @@ async function endOfStoredBefore(
   const wasShippedFromStart =
     checkpoint !== undefined && checkpoint.offset > 0 && checkpoint.account.acked >= checkpoint.offset;
   if (wasShippedFromStart && checkpoint.startPosition === undefined) return undefined;
-  const previous = otherFiles(candidate).find(
+  const rotated = otherFiles(candidate).find(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
   );
+  const previous = rotated ?? (checkpoint?.startPosition && previousInSeries(candidate, candidate.listing));
   if (previous === undefined) return undefined;
   using file = OpenGeneration.open(previous);
   const { fd } = await file.content(options);

@@ -18,6 +18,7 @@ import { startsWithinLine } from "../pipeline/container/rotated-lines.ts";
 import { readInPool } from "../pipeline/encode/read-bytes.ts";
 import {
   FINAL_FLUSH,
+  isBeforeNewline,
   LINE_START,
   type LinePosition,
   type LineSpans,
@@ -115,8 +116,13 @@ export class RecordReader {
     // After its timeout, live shipping has included an unfinished line in its group.
     const partialLine =
       rules.multiline !== undefined && flushDue(rules, clock.wallMs() - modifiedAtMs).partialLine;
+    // A final stop, or the next file of a series, may have ended a live file's last line.
+    const { candidate, checkpoint } = this.#file.source ?? {};
+    const isEnded = checkpoint?.offset === size && isBeforeNewline(checkpoint.position);
     const lastFlush =
-      isLive || this.#file.isShortCopy ? { final: false, partialLine, group: true } : FINAL_FLUSH;
+      (isLive && !isEnded) || this.#file.isShortCopy
+        ? { final: false, partialLine, group: true }
+        : FINAL_FLUSH;
     let offset = this.search.lineStart(Math.max(0, from - this.leadBytes));
     if (offset === 0) this.#startPosition ??= await startPositionOf(this.#file, rules, { signal });
     let position = (offset === 0 && this.#startPosition) || LINE_START;
@@ -153,7 +159,7 @@ export class RecordReader {
       const adjacent = {
         following,
         previousFile: isFirstText ? await textBefore(this.#file, pipeline, { signal }) : undefined,
-        mayBeTorn: this.#file.source?.candidate.role === "rotated",
+        mayBeTorn: isEnded || candidate?.role === "rotated",
       };
       const input = { bytes: chunk, base, preceding, ...adjacent, from: 0, position, end, flush, origin };
       for await (const output of frameChunk(input, framing, run)) {

@@ -174,7 +174,7 @@ export const entrySchema = z
       .max(DAY_MS)
       .optional()
       .describe(
-        "Ship a last line that has no newline after the file has been idle for this many milliseconds. By default, the line is held until it is complete, the file is rotated, or the next file of a dated series has begun. For container logs, the default is 5000. Text that is appended later becomes the line's next part. Set this if the glob matches rotated names, as `app.log*` does: a file that is first seen under such a name never counts as rotated.",
+        "Ship a last line that has no newline after the file has been idle for this many milliseconds. By default, the line is held until it is complete, the file is rotated, or it has been idle for an hour and the next file of a dated series has begun. For container logs, the default is 5000. Text that is appended later becomes the line's next part. Set this if the glob matches rotated names, as `app.log*` does: a file that is first seen under such a name never counts as rotated.",
       ),
     encoding: encodingField.describe(
       "Character encoding of the files, as a WHATWG label such as `utf-16le`, `gbk`, `shift_jis` or `latin1`. Lines are converted to UTF-8. A byte order mark takes precedence. Undecodable bytes become U+FFFD, and size limits apply after the conversion. Don't set it for Docker's logs, which are always UTF-8.",

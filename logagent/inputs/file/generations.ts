@@ -23,7 +23,9 @@ import type { PipelineInput, PipelineOutput } from "../../pipeline/rules/types.t
 import { isCertainlyRotated } from "./rotation/classify.ts";
 import { DirectoryView } from "./rotation/directory-view.ts";
 import { GlobMatcher } from "./scan/matches.ts";
+import { ageOf } from "./stream/age.ts";
 import type { SourceContext } from "./task/context.ts";
+import { predecessorsInSeries } from "./task/series.ts";
 
 /** An archive may take this share of the free disk space. Two replays and a query then leave some for the checkpoints. */
 const FREE_SPACE_SHARE = 1 / 4;
@@ -37,6 +39,19 @@ export interface Generation extends NamedFile {
   readonly role: "live" | "rotated" | "candidate";
   /** The file's directory, with symlinks resolved. */
   readonly folder: string;
+}
+
+/** The file of the dated log that comes before this file's. */
+export function previousInSeries(
+  { logPath }: Generation,
+  listing: readonly Generation[],
+): Generation | undefined {
+  const logs = new Map(listing.map((file) => [file.logPath, file]));
+  const ages = [...logs].map(([path, file]) => ({
+    path,
+    age: ageOf({ place: { ...file, kind: "moved" }, checkpoint: undefined }),
+  }));
+  return logs.get(predecessorsInSeries(ages).get(logPath) ?? "");
 }
 
 /** A file that this agent or another shipper has read. */

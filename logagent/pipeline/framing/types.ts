@@ -73,6 +73,10 @@ export const LINE_START: LinePosition = { part: 1, within: "line" };
 /** After a record that `isPresumedWhole`. Any other position in a group has a higher part number. */
 export const BEFORE_NEWLINE: LinePosition = { part: 1, within: "group" };
 
+export function isBeforeNewline(position: LinePosition | undefined): boolean {
+  return position?.part === BEFORE_NEWLINE.part && position.within === BEFORE_NEWLINE.within;
+}
+
 export function isLineStart({ part, within, log, groups }: LinePosition): boolean {
   return part === 1 && within === "line" && log === undefined && groups === undefined;
 }

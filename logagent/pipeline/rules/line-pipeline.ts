@@ -5,6 +5,7 @@ import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.t
 import { lineJoiner } from "../framing/multiline.ts";
 import {
   BEFORE_NEWLINE,
+  isBeforeNewline,
   isLineStart,
   LINE_START,
   type LinePosition,
@@ -160,10 +161,7 @@ export class LinePipeline {
         ...rules,
       });
     }
-    const { position } = input;
-    const isBeforeNewline =
-      position?.part === BEFORE_NEWLINE.part && position.within === BEFORE_NEWLINE.within;
-    if (isBeforeNewline) return this.#finishLine(input, rules);
+    if (isBeforeNewline(input.position)) return this.#finishLine(input, rules);
     return this.#runPlain(
       this.#awaitsLastLine(input) ? { ...input, flush: NO_FLUSH } : input,
       rules,

@@ -13,6 +13,7 @@ import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
+import { IDLE_MS } from "../stream/idle-rule.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
@@ -319,9 +320,9 @@ export class Tailer {
     if (size === cursor.offset) return undefined;
     if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
     const timeouts = timeoutsOfFile(this.#context.settings.rulesOf(checkpoint), checkpoint.path);
-    // A program that has moved on to the next file of a series has rotated this one, although it keeps its path.
-    const isLeft = timeouts.partialLineTimeoutMs === undefined && this.#streams.series.endOf(file, nowMs);
-    if (isLeft && nowMs - grownAtMs >= ROTATE_QUIET_MS) return flushed.final ? undefined : STOP_FLUSH;
+    // A program that has moved on to the next file of a series has rotated this one. But the runs of a job may overlap.
+    const isIdle = timeouts.partialLineTimeoutMs === undefined && nowMs - grownAtMs >= IDLE_MS;
+    if (isIdle && this.#streams.series.endOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
     const flush = flushDue(timeouts, nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
   }

@@ -72,7 +72,13 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
 
     test("keeps its secret if the program moves on to the next dated file", async () => {
       const [first, second] = [{ log: "app-20270101.log" }, { log: "app-20270102.log" }];
-      const ops = [{ ...begin, ...first }, ...polls, { ...end, ...second }, ...polls];
+      const ops = [
+        { ...begin, ...first },
+        ...polls,
+        { ...end, ...second },
+        ...polls,
+        { op: "poll", ms: 3_600_000 } as const,
+      ];
       const halves = await halvesOf({ ...settings, glob: "app-*.log", ops });
       assert.deepEqual(halves.toSorted(), ["*** tail 0;", "head 0; ***"]);
     });

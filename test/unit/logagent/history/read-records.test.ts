@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { entrySchema } from "../../../../conf/collect/entry.ts";
+import { KERNEL_TICK_MS } from "../../../../logagent/files/times.ts";
 import { RecordReader } from "../../../../logagent/history/read-records.ts";
 import { listCandidates, openStored } from "../../../../logagent/history/stored-files.ts";
 import { TailSource } from "../../../../logagent/inputs/file/tail-source.ts";
@@ -39,6 +41,19 @@ test("RecordReader.runs() gives a secret the same hash as live shipping", async 
   assert.deepEqual({ live: fixture.sink.lines(), replayed }, { live: expected, replayed: expected });
 });
 
+async function replayAll(context: SourceContext, signal: AbortSignal): Promise<string[]> {
+  const options = { signal };
+  const replayed: string[] = [];
+  for (const candidate of await listCandidates(context, () => true, options)) {
+    using file = await openStored(candidate, options);
+    assert.ok(file);
+    for await (const { spans } of new RecordReader(file).runs({ from: 0, to: file.size }, options))
+      for (let at = 0; at < spans.count; at += 1)
+        replayed.push(spans.bytes.toString("utf8", spans.starts[at], spans.ends[at]));
+  }
+  return replayed;
+}
+
 const TORN = {
   "without live shipping": ["*** paid", "4 items", "card ***"],
   "after live shipping": ["*** paid", "4 items", "card ***"],
@@ -55,14 +70,26 @@ for (const [when, expected] of Object.entries(TORN))
       if (when !== "without live shipping") await fixture.run(running, 20_000);
       if (when.includes("gone")) rmSync(`${path}.1`);
 
-      const replayed: string[] = [];
-      for (const candidate of await listCandidates(running.context, () => true, t)) {
-        using file = await openStored(candidate, t);
-        assert.ok(file);
-        for await (const { spans } of new RecordReader(file).runs({ from: 0, to: file.size }, t))
-          for (let at = 0; at < spans.count; at += 1)
-            replayed.push(spans.bytes.toString("utf8", spans.starts[at], spans.ends[at]));
-      }
+      const replayed = await replayAll(running.context, t.signal);
       await fixture.stop(running);
       assert.deepEqual(replayed.sort(), expected);
     });
+
+test("RecordReader.runs() reads dated logs without a last newline as live shipping has", async (t) => {
+  await using fixture = await SourceFixture.open();
+  const running = fixture.start({
+    path: fixture.path("*.log"),
+    redact: [{ preset: "card-number", replacement: "***" }],
+  });
+  for (const [day, text] of ["done", "card 41111111", "11111111 paid\nunfinished"].entries()) {
+    await sleep(2 * KERNEL_TICK_MS);
+    writeFileSync(fixture.path(`a-2027010${day + 1}.log`), text);
+    await fixture.run(running, 5_000);
+  }
+  fixture.clock.advance(3_600_000);
+  await fixture.run(running, 5_000);
+  const replayed = await replayAll(running.context, t.signal);
+  await fixture.stop(running);
+  const expected = ["*** paid", "card ***", "done"];
+  assert.deepEqual([fixture.sink.lines().sort(), replayed.sort()], [expected, expected]);
+});

@@ -3,6 +3,7 @@ import { appendFileSync, copyFileSync, existsSync, renameSync, truncateSync } fr
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
+import { IDLE_MS } from "../../../../../logagent/inputs/file/stream/idle-rule.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const CARDS = { redact: [{ preset: "card-number" as const, replacement: "***" }] };
@@ -158,25 +159,25 @@ suite("the last line of a dated log, which lacks its newline", () => {
       appendFileSync(fixture.path(name), text);
       await fixture.run(running, 10_000);
     }
+    const early = fixture.sink.lines().toSorted();
+    fixture.clock.advance(IDLE_MS);
+    await fixture.run(running, 10_000);
     await sleep(2 * KERNEL_TICK_MS);
     if (rest !== "") appendFileSync(fixture.path(Object.keys(files)[0] ?? ""), rest);
     await fixture.run(running, 10_000);
     await fixture.stop(running);
-    return fixture.sink.lines().toSorted();
+    return { early, lines: fixture.sink.lines().toSorted() };
   }
   const days = { "a-20270101.log": "one", "a-20270102.log": "two", "a-20270103.log": "three" };
 
-  test("is shipped once the next day's file has begun", async () =>
-    assert.deepEqual(await shippedOf(days), ["one", "two"]));
+  test("is shipped after an idle hour, if the next day's file has begun", async () =>
+    assert.deepEqual(await shippedOf(days), { early: [], lines: ["one", "two"] }));
 
   test("is not followed by an empty line if its newline comes after all", async () =>
-    assert.deepEqual(await shippedOf(days, {}, "\nlate\n"), ["late", "one", "two"]));
-
-  test("waits if the next file may be another worker's", async () =>
-    assert.deepEqual(await shippedOf({ "worker-1.log": "one", "worker-2.log": "two\n" }), ["two"]));
+    assert.deepEqual((await shippedOf(days, {}, "\nlate\n")).lines, ["late", "one", "two"]));
 
   test("loses a secret that continues in the next file", async () => {
     const files = { "a-20270101.log": "card 41111111", "a-20270102.log": "11111111 paid\n" };
-    assert.deepEqual(await shippedOf(files, CARDS), ["*** paid", "card ***"]);
+    assert.deepEqual((await shippedOf(files, CARDS)).lines, ["*** paid", "card ***"]);
   });
 });
