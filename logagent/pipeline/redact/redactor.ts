@@ -19,7 +19,6 @@ import { type CompiledRules, compileRules, Search } from "./search.ts";
 export const SECRET_BYTES_MAX = 16 * 1024;
 
 const LF = 10;
-const NEXT_PAIR = / [\w.-]+=|$/;
 const REST_OF_LINE: Redactable["part"] = { part: 2, isLast: true, of: "line" };
 
 /** A record's text, and its fields if it was parsed. */
@@ -112,18 +111,12 @@ export class Redactor {
     const search = new Search(this.#rules);
     if (rest === "unlikely") search.atOpenEnd(whole, this.#withOpening);
     else if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
-    if (before === undefined) search.suspect(record.start, record.start + SECRET_BYTES_MAX);
     // A hole ends a line, as a newline does.
     const continuesLine = before === undefined || ![LF, 0].includes(before.at(-1) ?? LF);
-    // The rest of a logfmt line parses too, and its first pair may be the end of one that the entry removes.
-    if (
-      continuesLine &&
-      this.#options.removedValues !== undefined &&
-      this.#entry.parse?.preset === "logfmt"
-    ) {
-      const length = record.toBuffer().toString("latin1").search(NEXT_PAIR);
-      search.suspect(record.start, record.start + length);
-    }
+    // The rest of a logfmt line parses too, although it may begin inside a value that the entry removes.
+    const hidesPairs = this.#options.removedValues !== undefined && this.#entry.parse?.preset === "logfmt";
+    if (before === undefined || (continuesLine && hidesPairs))
+      search.suspect(record.start, record.start + SECRET_BYTES_MAX);
     this.#redact(record, search, { whole, continuesLine });
     return true;
   }

@@ -76,6 +76,12 @@ export class TornLines {
     return this.#streams.series.endOf(file, this.#streams.context.deps.clock.monotonicMs()) !== undefined;
   }
 
+  #followsLostBytes({ stream, checkpoint: { foundAtMs = 0 } }: Shipment): boolean {
+    return this.#streams.context.deps.checkpoints.newestLosses.some(
+      ({ path, to, noticedAtMs }) => path === stream.logPath && to !== "unknown" && noticedAtMs >= foundAtMs,
+    );
+  }
+
   async #findTextBefore(shipment: Shipment, pipeline: LinePipeline): Promise<PipelineInput["previousFile"]> {
     const { file, stream, checkpoint } = shipment;
     const { context, series } = this.#streams;
@@ -84,10 +90,12 @@ export class TornLines {
       before !== undefined && this.#hasEnded(before) ? before.stream.path : stream.path,
     );
     // An older file that lacks a descriptor doesn't hold up this one for long.
-    if (end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued")) {
-      if (end.to >= end.checkpoint.seen) return end.text;
-      if (end.text !== undefined) return "lost";
-    }
+    const isLatest = end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued");
+    const isAtEnd = isLatest && end.to >= end.checkpoint.seen;
+    // More blocks may have followed an unfinished line that was lost.
+    const mayBeTorn = end === undefined || end.text !== undefined;
+    if (mayBeTorn && (this.#followsLostBytes(shipment) || (isLatest && !isAtEnd))) return "lost";
+    if (isAtEnd) return end.text;
     // A listing for each new log would cost too much in a directory of jobs.
     const isNewLog =
       msOf(checkpoint.birthtimeNs) > this.#startedAtMs &&

@@ -14,6 +14,9 @@ const KUBELET_LOG = /\/var\/log\/pods\/[^/]+\/[^/]+\/\d+\.log$/;
 /** A date, with any time or counter that follows it. */
 const DATE = /(?:19|20)\d\d[._:-]?[01]\d[._:-]?[0-3]\d(?:[\d._:T-]*\d)?/;
 
+/** Seconds since the Unix epoch, which `rotatelogs` appends by default. */
+const UNIX_TIME = /(?<!\d)1[6-9]\d{8}(?!\d)/;
+
 /** A date with the year at its end. The name does not say whether the day or the month comes first. */
 const YEAR_LAST = /(?<!\d)[0-3]?\d[._-][0-3]?\d[._-](?:19|20)\d\d(?!\d)/;
 
@@ -247,7 +250,7 @@ function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member
 
 function parseSeriesName(path: string): SeriesName {
   const [folder, name] = [dirname(path), basename(path)];
-  const sortable = DATE.exec(name)?.[0];
+  const sortable = (UNIX_TIME.exec(name) ?? DATE.exec(name))?.[0];
   const inName = sortable ?? YEAR_LAST.exec(name)?.[0];
   const hasWeekday = WEEKDAY.test(name);
   const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");

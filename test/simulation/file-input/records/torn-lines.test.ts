@@ -60,9 +60,11 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       test(`${name} loses only its secret`, async () =>
         assert.deepEqual(await halvesOf({ ...settings, ops }), ["head 0; ***", "*** tail 0;"]));
 
-    test("keeps its secret if the truncation leaves no copy", async () => {
-      const ops = [...shipped, begin, poll, { op: "truncate" } as const, poll, end];
-      assert.deepEqual(await halvesOf({ ...settings, ops }), ["*** tail 0;"]);
+    test("is masked whole if the truncation leaves no copy, even while no agent runs", async () => {
+      for (const before of [[], [stop]]) {
+        const ops = [...shipped, begin, poll, ...before, { op: "truncate" } as const, poll, end];
+        assert.deepEqual(await halvesOf({ ...settings, ops }), ["***"]);
+      }
     });
 
     test("keeps its secret if it was torn before the agent's first start", async () => {

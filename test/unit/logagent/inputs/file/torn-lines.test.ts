@@ -95,11 +95,14 @@ suite("a torn line keeps its secret", () => {
     assert.deepEqual(fixture.sink.lines(), ["card ***"]);
   });
 
-  test("if it is logfmt, and torn in the name of a dropped field", async () => {
-    const rules = { parse: { preset: "logfmt" }, dropFields: ["token"] };
-    const lines = await shipped(rules, ["user=ann tok", "en=hunter2 level=info\n"]);
-    assert.doesNotMatch(`${lines}`, /hunter2/);
-    assert.match(`${lines.at(-1)}`, /info/);
+  test("if it is logfmt, and torn in a dropped field", async () => {
+    const rules = { parse: { preset: "logfmt" }, dropFields: ["cookie"] };
+    const line = 'user=ann cookie="theme=dark; session=hunter2; lang=en" level=info';
+    for (let at = line.indexOf("ookie"); at < line.indexOf("; lang"); at += 4) {
+      const lines = await shipped(rules, [line.slice(0, at), `${line.slice(at)}\nuser=bob\n`]);
+      assert.doesNotMatch(`${lines}`, /hun|er2/);
+      assert.match(`${lines.at(-1)}`, /bob/);
+    }
   });
 });
 
@@ -177,7 +180,12 @@ suite("the last line of a dated log, which lacks its newline", () => {
     assert.deepEqual((await shippedOf(days, {}, "\nlate\n")).lines, ["late", "one", "two"]));
 
   test("loses a secret that continues in the next file", async () => {
-    const files = { "a-20270101.log": "card 41111111", "a-20270102.log": "11111111 paid\n" };
-    assert.deepEqual((await shippedOf(files, CARDS)).lines, ["*** paid", "card ***"]);
+    for (const [first, next] of [
+      ["20270101", "20270102"],
+      ["1798761600", "1798848000"],
+    ]) {
+      const files = { [`a-${first}.log`]: "card 41111111", [`a-${next}.log`]: "11111111 paid\n" };
+      assert.deepEqual((await shippedOf(files, CARDS)).lines, ["*** paid", "card ***"]);
+    }
   });
 });
