@@ -218,6 +218,9 @@ suite("a quiet log gets a new mtime", () => {
   ])
     test(`${command} is no loss`, async (t) => assert.deepEqual(await lostAfter(t, command), []));
 
+  test("a touch is no loss if the log ends within a line", async (t) =>
+    assert.deepEqual(await lostAfter(t, "touch a.log", "printf 'OK\\nhalf' > a.log"), []));
+
   test("behind a symlink, a touch is no loss either, but a job's same output is a possible one", async (t) => {
     const before = "mkdir real; echo OK > real/a; ln -s real/a a.log";
     assert.deepEqual(await lostAfter(t, "touch a.log", before), []);

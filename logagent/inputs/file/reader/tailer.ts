@@ -24,6 +24,7 @@ import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
 import { closeEvicted, closeFile, discardFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
+import { hasUnsettledWrite } from "./same-size-write.ts";
 import { type Shipping, shipFile } from "./ship.ts";
 
 /** A rotated file that is unreadable, or keeps growing, delays its successor by at most this long. */
@@ -350,6 +351,7 @@ export class Tailer {
   /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */
   #leaveToSweeps(file: OpenFile, nowMs: number): void {
     const { isWide, polls, series, quiet, watched } = this.#streams;
+    if (this.#context.pacing.isSilent(file, nowMs) && !hasUnsettledWrite(file)) watched.verifyOnce(file);
     if (!file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
     if (!quiet.addWatched(file, nowMs)) {
       if (!isWide || this.#context.pacing.outpacesSweeps(file, nowMs) || this.#pollsReplaceWatch(file, nowMs))

@@ -112,10 +112,16 @@ export class WatchList {
   /** Whether an event will report any write since the file's last poll. */
   verify(file: OpenFile): boolean {
     const watcher = this.#files.get(file)?.watcher;
-    if (watcher === undefined || (!this.isTrusted && this.#verified.has(watcher)) || file.hasChanged())
-      return false;
+    if (!this.isTrusted || watcher === undefined || file.hasChanged()) return false;
     this.#verified.add(watcher);
-    return this.isTrusted;
+    return true;
+  }
+
+  /** Lets {@link rulesOutWrite} tell a `touch` from a write, also in a silent file that stays polled. */
+  verifyOnce(file: OpenFile): void {
+    const watcher = this.#files.get(file)?.watcher;
+    if (watcher !== undefined && !this.#verified.has(watcher) && !file.hasChanged())
+      this.#verified.add(watcher);
   }
 
   /** Whether the file was verified, and no `write` or truncation has followed. A write through `mmap` raises no event. */
