@@ -123,7 +123,8 @@ export class LinePipeline {
 
   /** A copy of a file's last bytes, as `input.previousFile` for the next file. Undefined if they end a line. */
   unfinishedEnd(bytes: Buffer): Buffer | undefined {
-    return unfinishedEnd(bytes, this.#framing);
+    // The usual `decode` throws if the budget is spent, and only a run may do that.
+    return unfinishedEnd(bytes, { ...this.#framing, decode: (line) => this.#pipeline.inUtf8(line) });
   }
 
   run(input: PipelineInput): PipelineOutput {

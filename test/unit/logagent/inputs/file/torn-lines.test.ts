@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { appendFileSync, copyFileSync, existsSync, renameSync, truncateSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { IDLE_MS } from "../../../../../logagent/inputs/file/stream/idle-rule.ts";
+import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
+import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const CARDS = { redact: [{ preset: "card-number" as const, replacement: "***" }] };
@@ -188,4 +191,10 @@ suite("the last line of a dated log, which lacks its newline", () => {
       assert.deepEqual((await shippedOf(files, CARDS)).lines, ["*** paid", "card ***"]);
     }
   });
+});
+
+test("finding a file's unfinished end spends none of the rules' budget, because no run could catch its error", () => {
+  const budget = { ...UNLIMITED, spend: () => assert.fail("spent") };
+  const pipeline = new LinePipeline(entrySchema.parse({ path: "/a.log", topic: "t", ...CARDS }), budget);
+  assert.equal(pipeline.unfinishedEnd(Buffer.from("one\ntw"))?.toString(), "tw");
 });
