@@ -4,6 +4,7 @@ import { SECRET_BYTES_MAX } from "../../../pipeline/redact/redactor.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
 import { type Checkpoint, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import { SCAN_MS } from "../discovery/scan-schedule.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { LogPath } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
@@ -76,9 +77,11 @@ export class TornLines {
     return this.#streams.series.endOf(file, this.#streams.context.deps.clock.monotonicMs()) !== undefined;
   }
 
+  /** A scan reports the loss of an older file just before it opens the next. */
   #followsLostBytes({ stream, checkpoint: { foundAtMs = 0 } }: Shipment): boolean {
     return this.#streams.context.deps.checkpoints.newestLosses.some(
-      ({ path, to, noticedAtMs }) => path === stream.logPath && to !== "unknown" && noticedAtMs >= foundAtMs,
+      ({ path, to, noticedAtMs }) =>
+        path === stream.logPath && to !== "unknown" && noticedAtMs >= foundAtMs - SCAN_MS,
     );
   }
 

@@ -67,6 +67,12 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       }
     });
 
+    test("is masked whole if the file with its start is deleted while no agent runs", async () => {
+      const lost = [...shipped, begin, poll, stop, rotate, { op: "delete rotated" } as const, end];
+      for (const ops of [lost, [...lost, rotate, append]])
+        assert.deepEqual(await halvesOf({ ...settings, ops }), ["***"]);
+    });
+
     test("keeps its secret if it was torn before the agent's first start", async () => {
       const ops = [stop, append, begin, copytruncate, end, start];
       assert.equal((await halvesOf({ ...settings, ops })).at(-1), "*** tail 0;");

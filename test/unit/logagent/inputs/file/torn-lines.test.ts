@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, existsSync, renameSync, truncateSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
@@ -84,6 +84,29 @@ suite("a torn line keeps its secret", () => {
       await fixture.stop(running);
     }
     assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", "*** paid"]);
+  });
+
+  test("if its start is deleted while no agent runs, and its rest is rotated", async () => {
+    await using fixture = await SourceFixture.open();
+    // The scan reports the loss a moment before it opens the rotated file.
+    let calls = 0;
+    fixture.clock.wallMs = () => Date.now() + calls++;
+    const path = fixture.path("app.log");
+    appendFileSync(path, "card 41111111");
+    let running = fixture.start({ path, ...CARDS });
+    await fixture.run(running, 500);
+    await fixture.stop(running);
+    await sleep(calls + 2 * KERNEL_TICK_MS);
+    rmSync(path);
+    for (const name of ["app.log.1", "app.log"]) {
+      appendFileSync(path, name === "app.log" ? "next\n" : "11111111 paid\n");
+      await sleep(2 * KERNEL_TICK_MS);
+      renameSync(path, fixture.path(name));
+    }
+    running = fixture.start({ path, ...CARDS });
+    await fixture.run(running, 10_000);
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), ["***", "next"]);
   });
 
   test("if the log is renamed long before its next file appears", async () => {
