@@ -141,7 +141,7 @@ export class ScanPlanner {
     for (const [key, file] of present) {
       const open = streams.context.deps.registry.fileOf(file.stats);
       if (open !== undefined && open.mtimeMs !== msOf(file.stats.mtimeNs)) {
-        open.noteTimes();
+        if (Number(file.stats.size) === open.size) open.noteTimes();
         streams.quiet.check(open);
       }
       findings.scanResults.set(key, scanResultOf(key, file, streams));
