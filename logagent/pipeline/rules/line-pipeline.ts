@@ -118,7 +118,7 @@ export class LinePipeline {
 
   /** Whether `input.previousFile` matters for this file. A runtime rotates a container's log only between rows. */
   masksTornLines(path: string): boolean {
-    return this.#pipeline.redactor !== undefined && (this.#containers?.formatOf(path) ?? "none") === "none";
+    return this.#pipeline.redactor !== undefined && !this.#isContainerLog(path);
   }
 
   /** A copy of a file's last bytes, as `input.previousFile` for the next file. Undefined if they end a line. */
@@ -172,8 +172,7 @@ export class LinePipeline {
 
   /** The recommended maximum of lines per run for this file. */
   linesPerRun(path: string): number {
-    const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
-    if (!this.isCostly && !isContainer) return Number.POSITIVE_INFINITY;
+    if (!this.isCostly && !this.#isContainerLog(path)) return Number.POSITIVE_INFINITY;
     // Lines that don't fit into a run's output are framed again by the next run.
     const fitting = this.#framing.multiline === undefined ? this.#rules?.recordsPerRun : undefined;
     return Math.min(LINES_PER_RUN, Math.max(LINES_PER_RUN_MIN, fitting ?? LINES_PER_RUN));
@@ -187,6 +186,10 @@ export class LinePipeline {
       hashKey: this.#hashKey,
       input: { ...input, bytes: input.bytes.subarray(0, input.end) },
     };
+  }
+
+  #isContainerLog(path: string): boolean {
+    return (this.#containers?.formatOf(path) ?? "none") !== "none";
   }
 
   #runPlain(input: PipelineInput, { rules, filtering }: RunRules, bomBytes: number): PipelineOutput {

@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import { hashOf, isSameBytes } from "../../../files/hash.ts";
+import { beginsWithHash, hashOf } from "../../../files/hash.ts";
 import { binaryFileNotes } from "../../../files/system-binaries.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
@@ -90,8 +90,7 @@ function hasOutgrown(
 ): boolean {
   if (place.kind !== "gone" || checkpoint === undefined) return false;
   const { fingerprint, leftAtMs = archivedAtMs, writtenAtMs = 0 } = checkpoint;
-  const mayFit =
-    head.length < fingerprint.length || isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
+  const mayFit = head.length < fingerprint.length || beginsWithHash(head, fingerprint);
   return mayFit && leftAtMs < archivedAtMs && archivedAtMs < writtenAtMs;
 }
 
