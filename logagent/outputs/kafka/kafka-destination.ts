@@ -16,11 +16,11 @@ import {
   type ProducerState,
 } from "../../../kafka/records/batch-header.ts";
 import type { Batch, Destination, TopicInfo } from "../batching/destination.ts";
+import { RecordBuffers } from "../batching/record-buffers.ts";
 import type { QueueDeps } from "../options.ts";
 import type { Delivery } from "../output.ts";
 import { levelOf, missingTopic, topicInfo } from "./producer-settings.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
-import { RecordBuffers } from "./records/record-buffers.ts";
 import { Timestamps } from "./timestamps.ts";
 
 /** How long a topic's config is cached. */

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { simdModule } from "../../../base/simd/module.ts";
 import { checksum } from "../../../kafka/records/checksum.ts";
+import { RecordBuffers } from "../../../logagent/outputs/batching/record-buffers.ts";
 import { HeaderTemplate } from "../../../logagent/outputs/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../../logagent/outputs/kafka/records/record-batch.ts";
-import { RecordBuffers } from "../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { returnSlot, SLOT_BYTES, takeSlot } from "../../../logagent/pipeline/encode/slots.ts";
 import { findLines } from "../../../logagent/pipeline/framing/find-lines.ts";
 import { type LineSpans, PLAIN, type RuntimeStamps } from "../../../logagent/pipeline/framing/types.ts";

@@ -14,11 +14,11 @@ import {
 } from "../../../../kafka/records/decoded-records.ts";
 import { BatchLedger } from "../../batching/batch-ledger.ts";
 import type { Batch } from "../../batching/destination.ts";
+import type { RecordBuffers } from "../../batching/record-buffers.ts";
 import type { Delivery, ShippedFile } from "../../output.ts";
 import { READ_AT_HEADER, type TimedBatch } from "../timestamps.ts";
 import { HeaderTemplate, PART_HEADER_BYTES_MAX, STAMP_HEADERS_BYTES_MAX } from "./header-template.ts";
 import { RecordBatchEncoder } from "./record-batch.ts";
-import type { RecordBuffers } from "./record-buffers.ts";
 
 interface PreparedRecords {
   readonly bytes: Buffer;

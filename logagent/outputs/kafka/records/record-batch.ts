@@ -5,9 +5,9 @@ import { RECORD_OVERHEAD_BYTES_MAX } from "../../../../kafka/records/decoded-rec
 import { encodeRecords } from "../../../pipeline/encode/encode-records.ts";
 import type { LineSpans } from "../../../pipeline/framing/types.ts";
 import { copyBytes } from "../../batching/copy-bytes.ts";
+import type { RecordBuffers } from "../../batching/record-buffers.ts";
 import type { Delivery } from "../../output.ts";
 import type { HeaderTemplate } from "./header-template.ts";
-import type { RecordBuffers } from "./record-buffers.ts";
 import { RecordHeaders } from "./record-headers.ts";
 
 /**

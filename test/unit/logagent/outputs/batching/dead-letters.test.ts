@@ -9,8 +9,8 @@ import { type DeadLetter, DeadLetters } from "../../../../../logagent/outputs/ba
 import type { Batch } from "../../../../../logagent/outputs/batching/destination.ts";
 import { splitInHalf } from "../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
 import { LineBatch } from "../../../../../logagent/outputs/batching/line-batch.ts";
+import { RecordBuffers } from "../../../../../logagent/outputs/batching/record-buffers.ts";
 import { HeaderTemplates, newKafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
-import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-batch.ts";
 import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { temporaryFolder } from "../../../../support/process.ts";

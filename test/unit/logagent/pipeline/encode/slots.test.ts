@@ -4,7 +4,7 @@ import { crc32c } from "@node-rs/crc32";
 import { simdModule } from "../../../../../base/simd/module.ts";
 import { checksum } from "../../../../../kafka/records/checksum.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
-import { RecordBuffers } from "../../../../../logagent/outputs/kafka/records/record-buffers.ts";
+import { RecordBuffers } from "../../../../../logagent/outputs/batching/record-buffers.ts";
 import {
   CHUNK_SLOTS,
   fitSlotsTo,

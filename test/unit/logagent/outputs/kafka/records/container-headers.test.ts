@@ -3,11 +3,11 @@ import { createRequire } from "node:module";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { NO_PRODUCER } from "../../../../../../kafka/records/batch-header.ts";
+import { RecordBuffers } from "../../../../../../logagent/outputs/batching/record-buffers.ts";
 import {
   HeaderTemplates,
   newKafkaBatch,
 } from "../../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
-import { RecordBuffers } from "../../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../../logagent/outputs/kafkajs/message-batch.ts";
 import {
   type LineSpans,

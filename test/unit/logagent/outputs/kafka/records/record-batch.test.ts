@@ -10,13 +10,13 @@ import {
   writeRecords,
 } from "../../../../../../kafka/records/decoded-records.ts";
 import { splitInHalf } from "../../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
+import { RecordBuffers } from "../../../../../../logagent/outputs/batching/record-buffers.ts";
 import { HeaderTemplate } from "../../../../../../logagent/outputs/kafka/records/header-template.ts";
 import {
   HeaderTemplates,
   newKafkaBatch,
 } from "../../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { RecordBatchEncoder } from "../../../../../../logagent/outputs/kafka/records/record-batch.ts";
-import { RecordBuffers } from "../../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import type { Delivery } from "../../../../../../logagent/outputs/output.ts";
 import { RecordedFile, spansOf } from "../../recorded-file.ts";
 

@@ -5,12 +5,12 @@ import fc from "fast-check";
 import { NO_PRODUCER } from "../../../../../../kafka/records/batch-header.ts";
 import { bookkeepingBytesPerLine } from "../../../../../../logagent/outputs/batching/batch-ledger.ts";
 import { splitInHalf } from "../../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
+import { RecordBuffers } from "../../../../../../logagent/outputs/batching/record-buffers.ts";
 import {
   HeaderTemplates,
   type KafkaBatch,
   newKafkaBatch,
 } from "../../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
-import { RecordBuffers } from "../../../../../../logagent/outputs/kafka/records/record-buffers.ts";
 import { MessageBatch } from "../../../../../../logagent/outputs/kafkajs/message-batch.ts";
 import type { LineSpans, PartMark } from "../../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile } from "../../recorded-file.ts";

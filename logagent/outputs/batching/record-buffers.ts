@@ -1,5 +1,5 @@
-import { invariant } from "../../../../base/invariant.ts";
-import { returnSlot, takeSlot } from "../../../pipeline/encode/slots.ts";
+import { invariant } from "../../../base/invariant.ts";
+import { returnSlot, takeSlot } from "../../pipeline/encode/slots.ts";
 
 const SMALLEST_BYTES = 1024;
 const STEP_BYTES = 1024 * 1024;
