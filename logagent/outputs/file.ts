@@ -7,7 +7,7 @@ import { invariant } from "../../base/invariant.ts";
 import { DeliveryError } from "../../kafka/delivery-error.ts";
 import type { SendTarget } from "../../kafka/protocol/api.ts";
 import type { Batch, Destination, TopicInfo } from "./batching/destination.ts";
-import { LineBatch, lineTopic, newLineBatch, newlineBytes } from "./batching/line-batch.ts";
+import { LineBatch, lineBuffers, lineTopic, newlineBytes } from "./batching/line-batch.ts";
 import type { SinkObserver } from "./options.ts";
 import { outputFileName } from "./topic-file-name.ts";
 
@@ -27,8 +27,8 @@ interface OpenFile {
  * removed, renamed or truncated, the unacknowledged lines go to a new file at the same path, possibly as duplicates.
  */
 export class FileDestination implements Destination {
-  readonly newBatch = newLineBatch;
   readonly lineOverheadBytes = newlineBytes;
+  readonly #buffers = lineBuffers();
   readonly #folder: string;
   readonly #disk: SharedDisk;
   readonly #files = new Map<string, SharedPromise<OpenFile>>();
@@ -50,6 +50,14 @@ export class FileDestination implements Destination {
   async describe(topic: string): Promise<TopicInfo> {
     await this.#file(topic);
     return lineTopic(topic, BATCH_BYTES_MAX);
+  }
+
+  newBatch({ batchBytesMax }: TopicInfo): Batch {
+    return new LineBatch(batchBytesMax, this.#buffers);
+  }
+
+  limitSpares(bytes: number): void {
+    this.#buffers.limitSpares(bytes);
   }
 
   async send(target: SendTarget, batch: Batch): Promise<void> {

@@ -5,7 +5,7 @@ import { invariant } from "../../base/invariant.ts";
 import { DeliveryError } from "../../kafka/delivery-error.ts";
 import type { SendTarget } from "../../kafka/protocol/api.ts";
 import type { Batch, Destination, TopicInfo } from "./batching/destination.ts";
-import { LineBatch, lineTopic, newLineBatch, newlineBytes } from "./batching/line-batch.ts";
+import { LineBatch, lineBuffers, lineTopic, newlineBytes } from "./batching/line-batch.ts";
 
 /** Small, so that a stalled reader holds little memory. */
 const BATCH_BYTES_MAX = 64 * 1024;
@@ -15,8 +15,8 @@ const BATCH_BYTES_MAX = 64 * 1024;
  * that a pipe can guarantee. A slow reader causes backpressure.
  */
 export class StreamDestination implements Destination {
-  readonly newBatch = newLineBatch;
   readonly lineOverheadBytes = newlineBytes;
+  readonly #buffers = lineBuffers();
   readonly #stream: Writable;
   #failed: Error | undefined;
   #onGone: ((error: DeliveryError) => void) | undefined;
@@ -35,6 +35,14 @@ export class StreamDestination implements Destination {
 
   async describe(topic: string): Promise<TopicInfo> {
     return lineTopic(topic, BATCH_BYTES_MAX);
+  }
+
+  newBatch({ batchBytesMax }: TopicInfo): Batch {
+    return new LineBatch(batchBytesMax, this.#buffers);
+  }
+
+  limitSpares(bytes: number): void {
+    this.#buffers.limitSpares(bytes);
   }
 
   async send(_target: SendTarget, batch: Batch): Promise<void> {

@@ -19,8 +19,6 @@ import { type Claim, MemoryBudget } from "./memory-budget.ts";
 import { chargeOf, type PartitionSlice, splitByPartition } from "./partitioner.ts";
 import { TopicQueues } from "./topic-queues.ts";
 
-/** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
-const SPARE_SHARE = 1 / 4;
 /** A partial batch that is due waits this long for the reads in progress, and also for the acks of its partition. */
 const LINGER_MS = 10;
 /** The wait of LINGER_MS is repeated while more lines arrive, for at most this share of the flush interval. */
@@ -103,7 +101,8 @@ export class BatchedSink implements Sink {
   /** Changes the in-flight limit (record framing included), and empties the buffer pools. */
   limitInFlight(bytes: number): void {
     this.#budget.resize(bytes);
-    this.#spareBytes = bytes * SPARE_SHARE;
+    // A buffer that no pool takes back stays resident until a GC, so a smaller pool needs more memory.
+    this.#spareBytes = bytes;
     this.#shareSpares();
   }
 

@@ -2,6 +2,7 @@ import type { Delivery } from "../output.ts";
 import { BatchLedger } from "./batch-ledger.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import type { Batch, TopicInfo } from "./destination.ts";
+import { RecordBuffers } from "./record-buffers.ts";
 
 const NEWLINE = 10;
 const CAPACITY_MIN = 16 * 1024;
@@ -10,15 +11,20 @@ const CAPACITY_MIN = 16 * 1024;
 export class LineBatch implements Batch {
   readonly ledger: BatchLedger;
   readonly #bytesMax: number;
-  #buffer: Buffer;
+  readonly #buffers: RecordBuffers;
+  #buffer: Buffer = EMPTY;
   #length = 0;
   /** End offset of each line, after its newline. A multiline record contains further newlines. */
   readonly #ends: number[] = [];
 
-  constructor(bytesMax: number, ledger: BatchLedger = new BatchLedger()) {
+  constructor(
+    bytesMax: number,
+    buffers: RecordBuffers = lineBuffers(),
+    ledger: BatchLedger = new BatchLedger(),
+  ) {
     this.#bytesMax = bytesMax;
+    this.#buffers = buffers;
     this.ledger = ledger;
-    this.#buffer = Buffer.allocUnsafeSlow(Math.min(CAPACITY_MIN, bytesMax));
   }
 
   /** A view of the batch's buffer, valid until `release()`. */
@@ -53,21 +59,21 @@ export class LineBatch implements Batch {
 
   async select(lines: readonly number[]): Promise<Batch> {
     const rows = lines.map((line) => this.#row(line));
-    const batch = new LineBatch(this.#bytesMax, this.ledger.select(lines));
-    batch.#buffer = Buffer.concat(rows);
-    for (const { length } of rows) {
-      batch.#length += length;
+    const batch = new LineBatch(this.#bytesMax, this.#buffers, this.ledger.select(lines));
+    batch.#buffer = this.#buffers.acquire(rows.reduce((sum, { length }) => sum + length, 0));
+    for (const row of rows) {
+      batch.#length += row.copy(batch.#buffer, batch.#length);
       batch.#ends.push(batch.#length);
     }
     return batch;
   }
 
   async lines(): Promise<readonly Buffer[]> {
-    return this.#ends.map((_, line) => this.#row(line).subarray(0, -1));
+    return this.#ends.map((_, line) => Buffer.from(this.#row(line).subarray(0, -1)));
   }
 
   release(): void {
-    this.#buffer = EMPTY;
+    this.#replaceBuffer(EMPTY);
     this.#length = 0;
   }
 
@@ -76,19 +82,28 @@ export class LineBatch implements Batch {
   }
 
   #grow(needed: number, used: number): void {
-    const grown = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(this.#buffer.length * 2, this.#bytesMax)));
+    const grown = this.#buffers.acquire(Math.max(needed, CAPACITY_MIN));
     this.#buffer.copy(grown, 0, 0, used);
-    this.#buffer = grown;
+    this.#replaceBuffer(grown);
   }
+
+  #replaceBuffer(buffer: Buffer): void {
+    if (this.#buffer !== EMPTY) this.#buffers.release(this.#buffer);
+    this.#buffer = buffer;
+  }
+}
+
+/**
+ * The pool for one destination's batches. Without a pool, V8 lets 30 to 60 MiB of used buffers pile up, whatever `memory.max` is.
+ * It has no slots, because all sinks share those, and a sink that closes releases batches that are still being written.
+ */
+export function lineBuffers(): RecordBuffers {
+  return new RecordBuffers({ usesSlots: false });
 }
 
 /** The topic metadata of a line-oriented destination: always one partition. */
 export function lineTopic(name: string, batchBytesMax: number): TopicInfo {
   return { name, partitions: 1, batchBytesMax, warnings: [] };
-}
-
-export function newLineBatch({ batchBytesMax }: TopicInfo): LineBatch {
-  return new LineBatch(batchBytesMax);
 }
 
 export function newlineBytes(): number {

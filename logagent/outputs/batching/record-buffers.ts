@@ -9,13 +9,18 @@ const SPARE_BYTES_MAX = 16 * 1024 * 1024;
 /** A pool of batch buffers. Sizes are powers of two up to 1 MiB, and whole MiB above that. */
 export class RecordBuffers {
   readonly #spares = new Map<number, Buffer[]>();
+  readonly #usesSlots: boolean;
   #spareBytes = 0;
   #spareBytesMax = SPARE_BYTES_MAX;
+
+  constructor({ usesSlots = true }: { readonly usesSlots?: boolean } = {}) {
+    this.#usesSlots = usesSlots;
+  }
 
   /** Returns an uninitialized buffer of at least `bytes`. It may be a WebAssembly slot, so it must be released. */
   acquire(bytes: number): Buffer {
     const capacity = capacityFor(bytes);
-    const slot = takeSlot("batch", capacity);
+    const slot = this.#usesSlots ? takeSlot("batch", capacity) : undefined;
     if (slot !== undefined) return slot;
     const spare = this.#spares.get(capacity)?.pop();
     if (spare === undefined) return Buffer.allocUnsafeSlow(capacity);

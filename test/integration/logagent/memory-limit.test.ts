@@ -6,10 +6,10 @@ import { openClient, putConfig, startAgent, startLogstore } from "../../support/
 import { eventually, temporaryFolder } from "../../support/process.ts";
 
 const MIB = 1024 * 1024;
-/** Run from source, the idle agent uses 100 to 130 MiB. Without a limit, it needs over 300 MiB to ship these files. */
+/** Run from source, the idle agent uses 100 to 130 MiB. Without a limit, it needs about 275 MiB to ship these files. */
 const LIMIT_BYTES = 208 * MIB;
-const FILES = ["a", "b", "c"];
-const FILE_BYTES = 48 * MIB;
+const FILES = Array.from({ length: 48 }, (_, file) => `log-${String(file).padStart(2, "0")}`);
+const FILE_BYTES = 4 * MIB;
 const LINES_AT_A_TIME = 8_192;
 
 suite("memory.max", () => {

@@ -2,11 +2,7 @@ import { DeliveryError } from "../../../../../kafka/delivery-error.ts";
 import type { SendTarget } from "../../../../../kafka/protocol/api.ts";
 import type { PositionWrite } from "../../../../../kafka/records/committed-records.ts";
 import type { Batch, TopicInfo } from "../../../../../logagent/outputs/batching/destination.ts";
-import {
-  lineTopic,
-  newLineBatch,
-  newlineBytes,
-} from "../../../../../logagent/outputs/batching/line-batch.ts";
+import { LineBatch, lineTopic, newlineBytes } from "../../../../../logagent/outputs/batching/line-batch.ts";
 import {
   type Producer,
   ProducerLost,
@@ -55,7 +51,7 @@ export class MemoryBroker {
         await this.hooks.describe?.(topic);
         return { ...lineTopic(topic, this.batchBytesMax), partitions: this.partitions, ...this.racks };
       },
-      newBatch: newLineBatch,
+      newBatch: ({ batchBytesMax }) => new LineBatch(batchBytesMax),
       lineOverheadBytes: newlineBytes,
       fence: async () => {
         await this.hooks.fence?.();

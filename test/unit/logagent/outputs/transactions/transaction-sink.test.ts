@@ -226,8 +226,8 @@ describe("BatchedSink.shareMemory()", () => {
     });
     const { sink } = await fixture.opened({ budget, onClose: leave });
     await sink.deliver(new FakePositionedFile("a").next("t", ["a1"]), NEVER);
-    assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 1_000, sibling: 1_000 }]);
+    assert.deepEqual([host.inFlightBytes, host.heldBytes, spares], [3, 8, { host: 4_000, sibling: 4_000 }]);
     await sink.close();
-    assert.deepEqual([host.heldBytes, spares.host], [0, 2_000]);
+    assert.deepEqual([host.heldBytes, spares.host], [0, 8_000]);
   });
 });
