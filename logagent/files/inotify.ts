@@ -5,6 +5,9 @@ import { O_CLOEXEC } from "./open.ts";
 
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
+/** `close` is that of a writer. */
+type Cause = "open" | "write" | "close" | "close-read-only";
+
 export type InotifyEvent =
   | {
       readonly kind: "name";
@@ -16,7 +19,7 @@ export type InotifyEvent =
       readonly cookie: number;
     }
   /** The watched file has changed, or the watched directory has left its path. */
-  | { readonly kind: "self"; readonly watch: number; readonly cause?: "open" | "write" | "close" }
+  | { readonly kind: "self"; readonly watch: number; readonly cause?: Cause }
   /** The kernel's queue was full, so events of any watch are missing here. */
   | { readonly kind: "overflow" };
 
@@ -43,13 +46,14 @@ export interface Inotify {
 
 /** Needs an instance of its own, because an inode has only one watch in each. */
 export interface WriterInotify extends Pick<Inotify, "remove" | "read" | "listen" | "close"> {
-  /** Reports each open of a file, each write, and each close by a writer. It outlasts renames, and a deletion until the last program closes the file. */
+  /** Reports each open, write and close of a file. It outlasts renames, and a deletion until the last program closes the file. */
   watchWriters(path: string): Added;
 }
 
 const IN = {
   MODIFY: 0x2,
   CLOSE_WRITE: 0x8,
+  CLOSE_NOWRITE: 0x10,
   OPEN: 0x20,
   MOVED_FROM: 0x40,
   MOVED_TO: 0x80,
@@ -68,10 +72,11 @@ const CHANGES: ReadonlyMap<number, NameChange> = new Map([
   [IN.MOVED_FROM, "moved-from"],
   [IN.MOVED_TO, "moved-to"],
 ]);
-const CAUSES: ReadonlyMap<number, "open" | "write" | "close"> = new Map([
+const CAUSES: ReadonlyMap<number, Cause> = new Map([
   [IN.OPEN, "open"],
   [IN.MODIFY, "write"],
   [IN.CLOSE_WRITE, "close"],
+  [IN.CLOSE_NOWRITE, "close-read-only"],
 ]);
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
 
@@ -106,7 +111,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
     watchMove: (folder, { isParent }) =>
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
-    watchWriters: (path) => add(path, IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE),
+    watchWriters: (path) => add(path, IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE | IN.CLOSE_NOWRITE),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];

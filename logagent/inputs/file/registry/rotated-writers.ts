@@ -26,6 +26,11 @@ interface Watched {
   isGone: boolean;
   /** It was written since the agent closed it, by a program that has not closed it yet. */
   hasWriter: boolean;
+  /**
+   * Set while a program has it open that opened it after it was gone, such as `shred` or a backup. That program's close shows who
+   * made the writes since then: a reader can't have.
+   */
+  visit?: { hasWrites: boolean } | undefined;
 }
 
 /**
@@ -56,7 +61,7 @@ export class RotatedWriters {
     const key = stableKeyOf(checkpoint);
     const known = this.#byKey.get(key);
     if (known?.isGone === true) this.#endWriter(known);
-    if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false });
+    if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false, visit: undefined });
     if (known !== undefined || openInotify === undefined || this.#byKey.size >= WATCHES_MAX) return;
     const watched = { key, checkpoint, path, isGone: false, hasWriter: false };
     this.#byKey.set(key, watched);
@@ -110,21 +115,25 @@ export class RotatedWriters {
 
   #drain(): void {
     const events = (this.#inotify?.read() ?? []).filter((event) => event.kind === "self");
-    // A file that can be opened was only moved away, and whoever changes it there is not its program. The kernel may report
-    // the truncation of `O_TRUNC` before its open.
+    // The kernel may report the truncation of `O_TRUNC` before its open.
+    for (const { watch, cause } of events) if (cause === "open") beginVisit(this.#byWatch.get(watch));
     for (const { watch, cause } of events) {
       const watched = this.#byWatch.get(watch);
-      if (cause === "open" && watched?.isGone === true && !watched.hasWriter) this.#remove(watched);
-    }
-    for (const { watch, cause } of events) {
-      const watched = this.#byWatch.get(watch);
-      if (watched === undefined || cause === undefined) this.#remove(watched);
+      const visit = watched?.visit;
+      if (watched === undefined || cause === undefined || (cause === "close" && visit)) this.#remove(watched);
+      else if (cause === "open") beginVisit(watched);
       else if (cause === "close") this.#endWriter(watched);
-      else if (cause === "write") {
-        watched.hasWriter = true;
-        if (watched.isGone) this.#options.onLostWrite(watched.checkpoint);
-      }
+      else if (cause === "close-read-only") {
+        watched.visit = undefined;
+        if (visit?.hasWrites) this.#written(watched);
+      } else if (visit) visit.hasWrites = true;
+      else this.#written(watched);
     }
+  }
+
+  #written(watched: Watched): void {
+    watched.hasWriter = true;
+    if (watched.isGone) this.#options.onLostWrite(watched.checkpoint);
   }
 
   #remove(watched: Watched | undefined): void {
@@ -139,4 +148,8 @@ export class RotatedWriters {
     if (watched.isGone && watched.hasWriter) this.#options.onClose(watched.checkpoint);
     watched.hasWriter = false;
   }
+}
+
+function beginVisit(watched: Watched | undefined): void {
+  if (watched?.isGone === true && !watched.hasWriter) watched.visit ??= { hasWrites: false };
 }

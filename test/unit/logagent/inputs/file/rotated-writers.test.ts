@@ -4,6 +4,7 @@ import {
   closeSync,
   mkdirSync,
   openSync,
+  readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -88,6 +89,21 @@ suite("a rotated file that the agent has closed", () => {
     closeSync(fd);
     await eventually(() => assert.deepEqual(reports(), [LOSS]));
   });
+
+  for (const order of [
+    ["backup", "write"],
+    ["write", "backup"],
+  ])
+    test(`is reported if it is moved out of sight, and then has a ${order.join(" and a ")}`, async (t) => {
+      const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+      renameSync(rotated, `${fixture.folder}/archived`);
+      await wait(15);
+      for (const step of order)
+        if (step === "write") writeSync(fd, "lost\n");
+        else readFileSync(`${fixture.folder}/archived`);
+      await eventually(() => assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]));
+      closeSync(fd);
+    });
 
   for (const flag of ["w", "r+"])
     test(`is not reported if it is moved out of sight, and later opened with ${flag} and overwritten`, async (t) => {
