@@ -2,6 +2,7 @@
 import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
+import { getOrCompute } from "../../base/memoize.ts";
 import { containerFormat } from "../../conf/collect/containers.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { isSameBytes } from "../files/hash.ts";
@@ -53,7 +54,7 @@ async function endOfStoredBefore(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
   );
-  const previous = rotated ?? (checkpoint?.startPosition && previousInSeries(candidate, candidate.listing));
+  const previous = rotated ?? seriesOf(candidate).previous.get(candidate.logPath);
   if (previous === undefined) return undefined;
   using file = OpenGeneration.open(previous);
   const { fd } = await file.content(options);
@@ -77,6 +78,26 @@ export async function followingOf(
     }
   }
   return "gone";
+}
+
+/** Whether a next file may continue the last line: the file was rotated, or its dated log has a later file. */
+export function mayBeTorn(candidate: Candidate): boolean {
+  return candidate.role === "rotated" || seriesOf(candidate).followed.has(candidate.logPath);
+}
+
+/** The order of a listing's dated logs, by path. */
+interface SeriesOrder {
+  readonly previous: ReadonlyMap<string, Generation | undefined>;
+  readonly followed: ReadonlySet<string | undefined>;
+}
+
+const seriesByListing = new WeakMap<Candidate["listing"], SeriesOrder>();
+
+function seriesOf({ listing }: Candidate): SeriesOrder {
+  return getOrCompute(seriesByListing, listing, () => {
+    const previous = previousInSeries(listing);
+    return { previous, followed: new Set(previous.values().map((file) => file?.logPath)) };
+  });
 }
 
 /** The other files of the same log, newest first. */

@@ -41,17 +41,21 @@ export interface Generation extends NamedFile {
   readonly folder: string;
 }
 
-/** The file of the dated log that comes before this file's. */
+/** For each path of a dated log, the newest file of the path before it. */
 export function previousInSeries(
-  { logPath }: Generation,
   listing: readonly Generation[],
-): Generation | undefined {
-  const logs = new Map(listing.map((file) => [file.logPath, file]));
+): ReadonlyMap<string, Generation | undefined> {
+  const oldestFirst = listing.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs));
+  const logs = new Map(oldestFirst.map((file) => [file.logPath, file]));
   const ages = [...logs].map(([path, file]) => ({
     path,
     age: ageOf({ place: { ...file, kind: "moved" }, checkpoint: undefined }),
   }));
-  return logs.get(predecessorsInSeries(ages).get(logPath) ?? "");
+  return new Map(
+    predecessorsInSeries(ages)
+      .entries()
+      .map(([path, before]) => [path, logs.get(before)]),
+  );
 }
 
 /** A file that this agent or another shipper has read. */

@@ -4,7 +4,7 @@ import type { FileStamp } from "../../../files/times.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import type { SourceContext } from "../task/context.ts";
+import { IDLE_MS } from "../stream/idle-rule.ts";
 import type { Streams } from "../task/streams.ts";
 import { checkContent, observeEnd } from "./check-content.ts";
 
@@ -12,7 +12,7 @@ import { checkContent, observeEnd } from "./check-content.ts";
 export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): void {
   const { context } = streams;
   const { checkpoints, clock, registry } = context.deps;
-  if (stamp !== undefined) noteStamp(file, stamp, context);
+  if (stamp !== undefined) noteStamp(file, stamp, streams);
   const atMs = clock.wallMs();
   if (pollOnceMore(file, streams) === "discarded") return;
   const { checkpoint, stream, isDeleted } = file;
@@ -117,16 +117,32 @@ export function moveToBuffer(file: OpenFile, streams: Streams): "moved" | "no co
   return "moved";
 }
 
-function noteStamp(file: OpenFile, stamp: FileStamp, { settings }: SourceContext): void {
+/**
+ * When the unfinished last line of an active file counts as complete, in monotonic milliseconds. A program that has moved on to the
+ * next file of a series has rotated this one. But the runs of a job may overlap, so the file must be idle too.
+ */
+export function finalFlushAtMs(file: OpenFile, { series, context }: Streams): number {
+  const { clock } = context.deps;
+  const { stream, size, grownAtMs, mtimeMs } = file;
+  const nowMs = clock.monotonicMs();
+  if (series.endOf(file, nowMs) !== undefined) stream.endedAtSize = size;
+  if (stream.endedAtSize !== size) return Number.POSITIVE_INFINITY;
+  return Math.min(grownAtMs, nowMs - (clock.wallMs() - mtimeMs)) + IDLE_MS;
+}
+
+function noteStamp(file: OpenFile, stamp: FileStamp, streams: Streams): void {
   const { cursor, grownAtMs, checkpoint, size, stream } = file;
   // Text may replace the trailing zeros of an active file, and no stamp shows that.
   const readTo = stream.isActive || file.hasUnread ? cursor.readTo : (file.paddedTo ?? size);
   if (Number(stamp.size) !== readTo) return;
-  const waitMs =
-    size > cursor.offset
-      ? nextFlushMs(timeoutsOfFile(settings.rulesOf(checkpoint), checkpoint.path), file.flushed)
-      : Number.POSITIVE_INFINITY;
-  stream.lastClose = { stamp, grownAtMs, flushAtMs: grownAtMs + waitMs };
+  let flushAtMs = Number.POSITIVE_INFINITY;
+  if (size > cursor.offset) {
+    const timeouts = timeoutsOfFile(streams.context.settings.rulesOf(checkpoint), checkpoint.path);
+    flushAtMs = grownAtMs + nextFlushMs(timeouts, file.flushed);
+    if (timeouts.partialLineTimeoutMs === undefined && !file.flushed.final)
+      flushAtMs = Math.min(flushAtMs, finalFlushAtMs(file, streams));
+  }
+  stream.lastClose = { stamp, grownAtMs, flushAtMs };
 }
 
 /** The file may have changed since the last poll. */

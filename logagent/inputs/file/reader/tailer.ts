@@ -13,7 +13,6 @@ import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
-import { IDLE_MS } from "../stream/idle-rule.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
@@ -22,7 +21,15 @@ import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
-import { closeEvicted, closeFile, discardFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
+import {
+  closeEvicted,
+  closeFile,
+  discardFile,
+  evict,
+  finalFlushAtMs,
+  moveToBuffer,
+  yieldDescriptor,
+} from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
 import { hasUnsettledWrite } from "./same-size-write.ts";
 import { type Shipping, shipFile } from "./ship.ts";
@@ -321,9 +328,8 @@ export class Tailer {
     if (size === cursor.offset) return undefined;
     if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
     const timeouts = timeoutsOfFile(this.#context.settings.rulesOf(checkpoint), checkpoint.path);
-    // A program that has moved on to the next file of a series has rotated this one. But the runs of a job may overlap.
-    const isIdle = timeouts.partialLineTimeoutMs === undefined && nowMs - grownAtMs >= IDLE_MS;
-    if (isIdle && this.#streams.series.endOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
+    if (timeouts.partialLineTimeoutMs === undefined && nowMs >= finalFlushAtMs(file, this.#streams))
+      return flushed.final ? undefined : STOP_FLUSH;
     const flush = flushDue(timeouts, nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
   }

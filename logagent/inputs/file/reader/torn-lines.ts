@@ -1,3 +1,5 @@
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { bytesAt } from "../../../files/probe.ts";
 import { msOf } from "../../../files/times.ts";
 import { SECOND_PART } from "../../../pipeline/container/rotated-lines.ts";
 import { SECRET_BYTES_MAX } from "../../../pipeline/redact/redactor.ts";
@@ -7,6 +9,7 @@ import { type Checkpoint, isHole } from "../../../state/checkpoints/checkpoint.t
 import { SCAN_MS } from "../discovery/scan-schedule.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { LogPath } from "../stream/stream.ts";
+import { datedSeriesOf } from "../task/series.ts";
 import type { Streams } from "../task/streams.ts";
 import { endOfPreviousFile } from "./previous-file.ts";
 import type { Shipment } from "./read-chunk.ts";
@@ -70,40 +73,60 @@ export class TornLines {
   mayBeTorn({ file, stream, flush }: Shipment): boolean {
     if (!flush.final) return false;
     const isRenamed = !stream.isActive && !file.isNameless;
-    return isRenamed || stream.path.streams.at(-1) !== stream || this.#hasEnded(file);
+    const isDatedArchive = file.isDecompressed && datedSeriesOf(stream.logPath) !== undefined;
+    return isRenamed || isDatedArchive || stream.path.streams.at(-1) !== stream || this.#mayContinue(file);
   }
 
-  #hasEnded(file: OpenFile): boolean {
-    return this.#streams.series.endOf(file, this.#streams.context.deps.clock.monotonicMs()) !== undefined;
+  #mayContinue(file: OpenFile): boolean {
+    const { series, context } = this.#streams;
+    return (
+      file.stream.endedAtSize === file.size || series.mayContinue(file, context.deps.clock.monotonicMs())
+    );
   }
 
-  /** A scan reports the loss of an older file just before it opens the next. */
-  #followsLostBytes({ stream, checkpoint: { foundAtMs = 0 } }: Shipment): boolean {
-    return this.#streams.context.deps.checkpoints.newestLosses.some(
-      ({ path, to, noticedAtMs }) =>
-        path === stream.logPath && to !== "unknown" && noticedAtMs >= foundAtMs - SCAN_MS,
+  /** Whether bytes were lost since the stream `after`. A scan reports the loss of an older file just before it opens the next. */
+  #followsLostBytes(
+    { stream, checkpoint: { foundAtMs = 0 } }: Shipment,
+    after: Checkpoint | undefined,
+  ): boolean {
+    const { checkpoints } = this.#streams.context.deps;
+    const series = datedSeriesOf(stream.logPath);
+    return checkpoints.newestLosses.some(
+      ({ file, path, to, noticedAtMs }) =>
+        to !== "unknown" &&
+        noticedAtMs >= foundAtMs - SCAN_MS &&
+        (path === stream.logPath || (series !== undefined && datedSeriesOf(path) === series)) &&
+        (checkpoints.get(file)?.startedAtMs ?? Number.POSITIVE_INFINITY) >= (after?.startedAtMs ?? 0),
     );
   }
 
   async #findTextBefore(shipment: Shipment, pipeline: LinePipeline): Promise<PipelineInput["previousFile"]> {
     const { file, stream, checkpoint } = shipment;
     const { context, series } = this.#streams;
-    const before = series.before(file);
-    const end = this.#latestEnds.get(
-      before !== undefined && this.#hasEnded(before) ? before.stream.path : stream.path,
-    );
+    const isFirstAtPath = [...context.deps.checkpoints.ofPath(stream.logPath)].length === 1;
+    const before = isFirstAtPath ? series.before(file) : undefined;
+    const end =
+      before !== undefined && this.#mayContinue(before)
+        ? endOfOpenFile(before, pipeline)
+        : this.#latestEnds.get(stream.path);
     // An older file that lacks a descriptor doesn't hold up this one for long.
     const isLatest = end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued");
     const isAtEnd = isLatest && end.to >= end.checkpoint.seen;
     // More blocks may have followed an unfinished line that was lost.
     const mayBeTorn = end === undefined || end.text !== undefined;
-    if (mayBeTorn && (this.#followsLostBytes(shipment) || (isLatest && !isAtEnd))) return "lost";
+    if (mayBeTorn && (this.#followsLostBytes(shipment, end?.checkpoint) || (isLatest && !isAtEnd)))
+      return "lost";
     if (isAtEnd) return end.text;
     // A listing for each new log would cost too much in a directory of jobs.
-    const isNewLog =
-      msOf(checkpoint.birthtimeNs) > this.#startedAtMs &&
-      [...context.deps.checkpoints.ofPath(stream.logPath)].length === 1;
+    const isNewLog = isFirstAtPath && msOf(checkpoint.birthtimeNs) > this.#startedAtMs;
     const bytes = isNewLog ? undefined : await endOfPreviousFile(shipment, context, SECRET_BYTES_MAX);
     return bytes === undefined || bytes === "unreadable" ? undefined : pipeline.unfinishedEnd(bytes);
   }
+}
+
+/** The file may not have been read since the task started. */
+function endOfOpenFile({ fd, size, checkpoint }: OpenFile, pipeline: LinePipeline): StreamEnd | undefined {
+  const from = Math.max(0, size - SECRET_BYTES_MAX);
+  const bytes = unlessSystemError(() => bytesAt(fd, from, size - from));
+  return bytes && { checkpoint, to: from + bytes.length, text: pipeline.unfinishedEnd(bytes) };
 }

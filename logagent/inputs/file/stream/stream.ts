@@ -72,6 +72,8 @@ export class Stream {
   /** All its bytes were acknowledged at some time after its rotation. */
   hasCaughtUp = false;
   lastClose: LastClose | undefined;
+  /** Its size when its program moved on to the next file of a series. `Series` only knows open files. */
+  endedAtSize: number | undefined;
   pendingSearch: PendingSearch | undefined;
   /** Set while its file is open or its bytes are in flight. */
   cursor: Cursor | undefined;

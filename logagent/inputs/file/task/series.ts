@@ -38,6 +38,8 @@ interface SeriesName {
   /** The last number in its name, or 0 if there is none. */
   readonly number: number;
   readonly hasWeekday: boolean;
+  /** False for a Unix time, which workers also put in their names when they start. */
+  readonly isCalendarDate: boolean;
 }
 
 interface Member extends Omit<SeriesName, "series"> {
@@ -136,17 +138,19 @@ export class Series {
 
   /** A file has ended if the next one began after its last write. Returns undefined if it has not. */
   endOf(file: OpenFile, nowMs: number): { readonly isCyclic: boolean } | undefined {
-    const next = this.#nextOf(file);
-    if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
-    // An empty file may be waiting for its first line, unless its container has been replaced.
-    if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
-    if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
+    const next = this.#beganAfter(file);
+    if (next?.before === undefined) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
     const isCyclic = isReused(next) || isCyclicWriter;
     // Idleness is no evidence of a cycle. The idle rule decides whether the first reuse of a name is a loss.
     const isIdle = nowMs - file.grownAtMs >= IDLE_MS;
     return isCyclic || isIdle || !mayBeOfWorker(next.before, next) ? { isCyclic } : undefined;
+  }
+
+  /** Whether the next file may continue this one's last line. Unlike {@link endOf}, this doesn't rule out that it is a worker's. */
+  mayContinue(file: OpenFile, nowMs: number): boolean {
+    return this.#beganAfter(file)?.date !== undefined || this.endOf(file, nowMs) !== undefined;
   }
 
   remove(file: OpenFile): void {
@@ -166,6 +170,15 @@ export class Series {
     member.next = undefined;
   }
 
+  /** The next file, if it began after this one's last write. */
+  #beganAfter(file: OpenFile): Member | undefined {
+    const next = this.#nextOf(file);
+    if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
+    // An empty file may be waiting for its first line, unless its container has been replaced.
+    if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
+    return beganAtMs(next.before) <= beganAtMs(next) && hasEndedBefore(file, next) ? next : undefined;
+  }
+
   #nextOf(file: OpenFile): Member | undefined {
     const next = this.#members.get(file)?.next;
     return next?.before?.file === file ? next : undefined;
@@ -177,7 +190,13 @@ export class Series {
   }
 }
 
-/** For `explain`: the file of the same dated series that each file would wait for, by path. */
+/** What the paths of one dated log have in common. Undefined if the path has no date. */
+export function datedSeriesOf(path: string): string | undefined {
+  const { series, date } = parseSeriesName(path);
+  return date === undefined ? undefined : series;
+}
+
+/** For `explain` and replays: the file of the same dated series that each file would wait for, by path. */
 export function predecessorsInSeries(
   files: readonly { readonly path: string; readonly age: Age }[],
 ): ReadonlyMap<string, string> {
@@ -209,8 +228,8 @@ function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean
 }
 
 /** `worker-1.log` may only be quiet for a moment when `worker-2.log` begins, so its deletion or truncation is still reported. */
-function mayBeOfWorker({ date, file }: Member, next: Member): boolean {
-  if (date !== undefined || isRestartOf(file, next.file)) return false;
+function mayBeOfWorker({ isCalendarDate, file }: Member, next: Member): boolean {
+  if (isCalendarDate || isRestartOf(file, next.file)) return false;
   if (APPENDED_NUMBER.test(file.stream.logPath)) return false;
   return next.file.mtimeMs - file.mtimeMs < IDLE_MS;
 }
@@ -250,7 +269,9 @@ function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member
 
 function parseSeriesName(path: string): SeriesName {
   const [folder, name] = [dirname(path), basename(path)];
-  const sortable = (UNIX_TIME.exec(name) ?? DATE.exec(name))?.[0];
+  // The digits of a Unix time may look like a date.
+  const unixTime = DATE.test(name.replace(UNIX_TIME, "")) ? undefined : UNIX_TIME.exec(name)?.[0];
+  const sortable = unixTime ?? DATE.exec(name)?.[0];
   const inName = sortable ?? YEAR_LAST.exec(name)?.[0];
   const hasWeekday = WEEKDAY.test(name);
   const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");
@@ -262,5 +283,6 @@ function parseSeriesName(path: string): SeriesName {
     date: (inName ?? inFolder) && `${inFolder ?? ""} ${sortable ?? ""}`,
     number: Number(COUNTER.exec(name)?.[1] ?? 0),
     hasWeekday,
+    isCalendarDate: (inName ?? inFolder) !== undefined && unixTime === undefined,
   };
 }

@@ -93,3 +93,38 @@ test("RecordReader.runs() reads dated logs without a last newline as live shippi
   const expected = ["*** paid", "card ***", "done"];
   assert.deepEqual([fixture.sink.lines().sort(), replayed.sort()], [expected, expected]);
 });
+
+test("RecordReader.runs() masks a secret across dated logs that were never shipped, or were also rotated by size", async (t) => {
+  await using fixture = await SourceFixture.open();
+  const files = {
+    "a-20270101.log.1": "first\n",
+    "a-20270101.log": "card 41111111",
+    "a-20270102.log": "11111111 paid\n",
+  };
+  for (const [name, text] of Object.entries(files)) {
+    writeFileSync(fixture.path(name), text);
+    await sleep(2 * KERNEL_TICK_MS);
+  }
+  const running = fixture.start({
+    path: fixture.path("*.log"),
+    redact: [{ preset: "card-number", replacement: "***" }],
+  });
+  const replayed = await replayAll(running.context, t.signal);
+  await fixture.stop(running);
+  assert.deepEqual(replayed.sort(), ["*** paid", "first"]);
+});
+
+test("RecordReader.runs() masks no last word of a job's log that a final stop has shipped", async (t) => {
+  await using fixture = await SourceFixture.open();
+  const path = fixture.path("job.log");
+  writeFileSync(path, "job finished");
+  const stopGoal = () => ({ kind: "final" as const, untilMs: 30_000 });
+  const running = fixture.start({ path, redact: [{ preset: "email", replacement: "***" }] }, { stopGoal });
+  for (let step = 0; step < 20; step += 1) {
+    running.source.catchUp();
+    await fixture.step(running, 250);
+  }
+  const replayed = await replayAll(running.context, t.signal);
+  await fixture.stop(running);
+  assert.deepEqual([fixture.sink.lines(), replayed], [["job finished"], ["job finished"]]);
+});

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
-import { IDLE_MS } from "../../../../../logagent/inputs/file/stream/idle-rule.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
@@ -109,6 +108,32 @@ suite("a torn line keeps its secret", () => {
     assert.deepEqual(fixture.sink.lines(), ["***", "next"]);
   });
 
+  test("if its start is lost, but the whole lines of later files stay", async () => {
+    await using fixture = await SourceFixture.open();
+    fixture.clock.wallMs = Date.now;
+    const path = fixture.path("app.log");
+    appendFileSync(path, "one\nunfinished");
+    let running = fixture.start({ path, ...CARDS });
+    await fixture.run(running, 500);
+    await fixture.stop(running);
+    await sleep(2 * KERNEL_TICK_MS);
+    rmSync(path);
+    const later = {
+      "app.log.2": "rest\ncard 41111111",
+      "app.log.1": "11111111 paid\ndone",
+      "app.log": "whole\n",
+    };
+    for (const [name, text] of Object.entries(later)) {
+      appendFileSync(path, text);
+      await sleep(2 * KERNEL_TICK_MS);
+      renameSync(path, fixture.path(name));
+    }
+    running = fixture.start({ path, ...CARDS });
+    await fixture.run(running, 15_000);
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), ["one", "***", "card ***", "*** paid", "done", "whole"]);
+  });
+
   test("if the log is renamed long before its next file appears", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("app.log");
@@ -137,17 +162,21 @@ test("the files of a directory share the listing that looks for their previous f
   fixture.clock.wallOffsetMs = Date.now() + 1_000;
   for (let file = 0; file < 200; file += 1) appendFileSync(fixture.path(`${file}x.log`), "line\n");
   const list = fixture.scans.folders.list.bind(fixture.scans.folders);
-  let listings = 0;
+  const listings = { now: 0, most: 0 };
   t.mock.method(fixture.scans.folders, "list", async (folder: string) => {
-    listings += 1;
+    listings.most = Math.max(listings.most, ++listings.now);
     await sleep(20);
+    listings.now -= 1;
     return await list(folder);
   });
   const running = fixture.start({ path: fixture.path("*.log"), ...CARDS });
   await fixture.run(running, 3_000);
   await fixture.stop(running);
   assert.equal(fixture.sink.lines().length, 200);
-  assert.ok(listings < 100, `${listings} listings`);
+  assert.ok(
+    listings.most <= 2,
+    `${listings.most} listings at once, where a scan and the files need one each`,
+  );
 });
 
 suite("after a last line that only lacks its newline", () => {
@@ -176,43 +205,6 @@ suite("after a last line that only lacks its newline", () => {
       lines.map((line) => JSON.parse(line).user),
       ["ann", "bob"],
     );
-  });
-});
-
-suite("the last line of a dated log, which lacks its newline", () => {
-  async function shippedOf(files: Record<string, string>, rules: object = {}, rest = "") {
-    await using fixture = await SourceFixture.open();
-    const running = fixture.start({ path: fixture.path("*.log"), ...rules });
-    for (const [name, text] of Object.entries(files)) {
-      await sleep(2 * KERNEL_TICK_MS);
-      appendFileSync(fixture.path(name), text);
-      await fixture.run(running, 10_000);
-    }
-    const early = fixture.sink.lines().toSorted();
-    fixture.clock.advance(IDLE_MS);
-    await fixture.run(running, 10_000);
-    await sleep(2 * KERNEL_TICK_MS);
-    if (rest !== "") appendFileSync(fixture.path(Object.keys(files)[0] ?? ""), rest);
-    await fixture.run(running, 10_000);
-    await fixture.stop(running);
-    return { early, lines: fixture.sink.lines().toSorted() };
-  }
-  const days = { "a-20270101.log": "one", "a-20270102.log": "two", "a-20270103.log": "three" };
-
-  test("is shipped after an idle hour, if the next day's file has begun", async () =>
-    assert.deepEqual(await shippedOf(days), { early: [], lines: ["one", "two"] }));
-
-  test("is not followed by an empty line if its newline comes after all", async () =>
-    assert.deepEqual((await shippedOf(days, {}, "\nlate\n")).lines, ["late", "one", "two"]));
-
-  test("loses a secret that continues in the next file", async () => {
-    for (const [first, next] of [
-      ["20270101", "20270102"],
-      ["1798761600", "1798848000"],
-    ]) {
-      const files = { [`a-${first}.log`]: "card 41111111", [`a-${next}.log`]: "11111111 paid\n" };
-      assert.deepEqual((await shippedOf(files, CARDS)).lines, ["*** paid", "card ***"]);
-    }
   });
 });
 
