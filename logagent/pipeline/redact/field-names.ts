@@ -13,6 +13,9 @@ const AFTER_STRING = `${WHITESPACE},;&}])`;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
 const GO_STRINGS = "[]string";
+const SPRING_VALUE = "rejected value [";
+/** The pairs of a Cookie header, up to the start of the last one. */
+const COOKIES = /^(?:[^\s=;]+=[^\s;]*; (?=[^\s=;]+=))+/;
 /** This much of a value decides how it ends. */
 const HEAD_BYTES = 64;
 /** Limits on the search for a tag, bracket or quote that may not exist. */
@@ -59,7 +62,8 @@ export function labelPattern(names: readonly string[]): string {
     String.raw`<(?:[\w.-]+:)?${nested}(?:\s[^<>]*)?>`,
     `--${name} +`,
     String.raw`(?:^|\W)${nested}["'][ \t]*:\s*`,
-    String.raw`(?:^|\W)${name}["']?\]?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`,
+    // MySQL quotes a name in backticks, a URL encodes the brackets of `user[password]`, and Scala prints a map with arrows.
+    String.raw`(?:^|\W|%5[Bb])${name}["'\x60]?(?:\]|%5[Dd])?(?:[ \t]{0,32}(?:=>|:=|[:=])| -> )[ \t]*`,
   ].join("|");
 }
 
@@ -84,8 +88,16 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   if (/^[?&]/.test(label) && label.endsWith("=") && !/^"|^'[^"&]*'/.test(head)) return upTo(`${WHITESPACE}&`);
   // In logfmt, `password= user=ann` has no password. Base64 may end in `=`.
   if (/\S=\s+$/.test(label) && /^[\w.-]+=[^=\s]/.test(head)) return [start, start];
-  // Python may write `b'…'`.
-  const [opening] = /^[bu]?["']/.exec(head) ?? [];
+  // Spring's validation errors have the value verbatim.
+  if (head.startsWith(SPRING_VALUE)) {
+    const from = start + SPRING_VALUE.length;
+    return [
+      from,
+      orEnd(bytes.subarray(0, Math.min(end, from + ELEMENT_BYTES_MAX)).indexOf("]; codes", from, "latin1")),
+    ];
+  }
+  // Python may write `b'…'`, and PHP's `var_dump` writes `string(1) "…"`.
+  const [opening] = /^(?:[bu]|\s*string\(\d+\) )?["']/.exec(head) ?? [];
   if (opening !== undefined) {
     const [from, quote] = [start + opening.length, opening.charCodeAt(opening.length - 1)];
     let close = closingQuote(bytes, from, end, quote);
@@ -122,7 +134,12 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   if (label.startsWith(";") && /^[^=;\n]*(?:;|$)/.test(head)) return upTo("\n;");
   // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
   const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + NEARBY_BYTES)) : -1;
-  return upTo(WHITESPACE, Math.max(from, start + (SCHEME.exec(head)?.[0].length ?? 0)));
+  const hasCookies = /cookie\W*$/i.test(label);
+  const [lead = ""] =
+    (hasCookies
+      ? COOKIES.exec(bytes.toString("latin1", start, Math.min(end, start + ELEMENT_BYTES_MAX)))
+      : SCHEME.exec(head)) ?? [];
+  return upTo(WHITESPACE, Math.max(from, start + lead.length));
 }
 
 /** Like {@link valueAfter}, but a value also ends at the separator before the fields that auditd adds. */

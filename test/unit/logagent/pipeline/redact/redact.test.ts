@@ -246,8 +246,22 @@ suite("a rule by field name", () => {
       '<w:Password a="b">***</w:Password><password a="b"/>z',
     ],
     ["user[password]=x my_password=y", "user[password]=*** my_password=y"],
+    ["GET /login?user%5Bpassword%5D=x HTTP/1.1", "GET /login?user%5Bpassword%5D=*** HTTP/1.1"],
+    ["SET `password` = 'x', n = 1", "SET `password` = '***', n = 1"],
+    ["Map(password -> x, n -> 1) password->len", "Map(password -> *** n -> 1) password->len"],
+    ['["password"]=> string(3) "a b" n', '["password"]=> string(3) "***" n'],
+    [
+      "on field 'password': rejected value [a] b]; codes [Size]",
+      "on field 'password': rejected value [***]; codes [Size]",
+    ],
   ] as const)
     test(line, () => assert.equal(masked(rule, line), expected));
+
+  test("masks all cookies in a Java map", () =>
+    assert.equal(
+      masked({ fields: ["cookie"] }, "{cookie=theme=dark; lang=; JSESSIONID=x, accept=a; q=1}"),
+      "{cookie=*** accept=a; q=1}",
+    ));
 
   test("omits the text of a line that fails to parse, if only the parser knows the field", () => {
     const parse = { columns: ["user", "password", "n"], types: { n: "integer" } };
