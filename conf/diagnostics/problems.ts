@@ -563,7 +563,7 @@ const FILES = {
     hidesLines: "until-fixed",
     summary: "A file, or the target of a symlink, is outside `allow`.",
     message: fileError,
-    advice: "add the path to allow: in the agent config, or remove the entry",
+    advice: "add the path to allow: in the agent config, or leave it out with excludePaths",
     isFixedInConfig: true,
   },
   "network-mount": {

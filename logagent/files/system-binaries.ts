@@ -1,7 +1,7 @@
 // The binary files that Linux hosts keep among their logs. They have no lines, and several are overwritten in place, which would
 // count as a loss. Both the name and the content must fit, so a text log is shipped whatever its name and its odd bytes.
 
-import { closeSync, fstatSync } from "node:fs";
+import { closeSync, fstatSync, readlinkSync } from "node:fs";
 import { constants, gunzipSync } from "node:zlib";
 import { unlessSystemError } from "../../base/errors.ts";
 import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
@@ -34,7 +34,12 @@ const FORMATS: readonly Format[] = [
   // sysstat and atop, in either byte order. sysstat's `sarDD` reports are text.
   { name: named(/sa\d\d|sa\d{8}/), magic: /^(?:96d5|d596)/ },
   { name: named(/atop_\d{8}/), magic: /^(?:efbeedfe|feedbeef)/ },
+  // Each run of apt replaces this dump of its planner's input. It looks like the archive of a log that was never seen.
+  { name: /^\/eipp\.log\.xz$/, magic: /^fd377a585a00/ },
 ];
+
+/** systemd links /var/log/README to this page. It is no log either, and the default `allow` would refuse it. */
+const SYSTEMD_README = "/systemd/README.logs";
 
 /** The smallest struct has 32 bytes, and each has padding this close to both of its ends. */
 const SAMPLE_BYTES = 64;
@@ -46,6 +51,8 @@ const NEWLINE = 10;
 
 /** Opens the file only if its name fits. */
 export function isSystemBinary(path: string, limits: OpenLimits): boolean {
+  if (path.endsWith("/README"))
+    return unlessSystemError(() => readlinkSync(path))?.endsWith(SYSTEMD_README) === true;
   if (formatOf(path) === undefined) return false;
   const opened = openLogFile(path, limits);
   if (opened.kind === "gone") return false;

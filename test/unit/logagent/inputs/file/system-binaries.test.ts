@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { collectFileFacts } from "../../../../../logagent/doctor/facts/files.ts";
 import { inspect } from "../../../../../logagent/inputs/file/commands/inspect.ts";
 import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
 import type { SourceFixture } from "../../../../support/source-fixture.ts";
-import { openCase } from "./reported-bugs/tail-case.ts";
+import { kernelTick, openCase } from "./reported-bugs/tail-case.ts";
 
 /** Binary data has newline bytes here and there. */
 const struct = (hex: string) => Buffer.concat([Buffer.from(hex, "hex"), Buffer.from("\npts/0")], 384);
@@ -34,6 +43,44 @@ function assertNothingOwed({ checkpoints }: SourceFixture): void {
 }
 
 suite("binary system files", () => {
+  for (const glob of ["*.log", "**"])
+    test(`include the dump that each run of apt replaces, under ${glob}`, async () => {
+      await using fixture = await openCase();
+      writeFileSync(fixture.path("history.log"), "text\n");
+      const running = fixture.start({ path: fixture.path(glob) });
+      for (let run = 0; run < 3; run += 1) {
+        await fixture.run(running, 12_000);
+        await kernelTick();
+        rmSync(fixture.path("eipp.log.xz"), { force: true });
+        writeFileSync(fixture.path("eipp.log.xz"), "");
+        await fixture.run(running, run * 1_000);
+        writeFileSync(fixture.path("eipp.log.xz"), struct("fd377a585a00"));
+      }
+      await fixture.run(running, 80_000);
+      const { problems } = tailStatus("running", running.context, running.source);
+      await fixture.stop(running);
+      assert.deepEqual([fixture.sink.lines(), problems], [["text"], []]);
+      assertNothingOwed(fixture);
+    });
+
+  test("include systemd's link to its README, but no other link out of allow", async () => {
+    await using fixture = await openCase();
+    const outside = temporaryFolder("doc");
+    mkdirSync(`${outside}/systemd`);
+    for (const [link, target] of Object.entries({ README: "systemd/README.logs", "app.log": "app.log" })) {
+      writeFileSync(`${outside}/${target}`, "text\n");
+      symlinkSync(`${outside}/${target}`, fixture.path(link));
+    }
+    const running = fixture.start({ path: fixture.path("**") });
+    await fixture.run(running, 2_000);
+    const { problems } = tailStatus("running", running.context, running.source);
+    await fixture.stop(running);
+    assert.partialDeepStrictEqual(problems, [
+      { code: "path-not-allowed", params: { path: fixture.path("app.log") } },
+    ]);
+    assert.equal(problems.length, 1);
+  });
+
   test("are skipped, with the same note from the task, explain and the doctor", async () => {
     await using fixture = await openCase();
     for (const [name, bytes] of Object.entries({ ...BINARIES, syslog: "text\n" }))
