@@ -54,6 +54,8 @@ const PATH_BYTES_MAX = 4_096;
 const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 /** Services write such files when they start or rotate their log. Docker saves a container's config beside its log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
+/** What a program writes beside its log. No rotation tool gives a log such an extension in place of its own. */
+const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
 /** `app.log.2` or `app.2.log` was probably renamed more than once. */
 const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
 const COUNTER = /\.\d\d?$/;
@@ -285,7 +287,7 @@ export class MissedFiles {
     if (active !== undefined && active.place.stats.mtimeNs < file.stats.mtimeNs) return false;
     const head = active && headBeforeWindow(active);
     return head === undefined || head.length === 0
-      ? !isNamingKnown
+      ? !isNamingKnown && !isOtherOutput(file, history)
       : this.#search.context.startsWith(file, head) === true;
   }
 
@@ -298,6 +300,8 @@ export class MissedFiles {
       return false;
     if (target === undefined && this.#search.eventsCover(history.path)) return false;
     if (this.#isVacatedCounter(history) && !isNamedAlike(file, history)) return false;
+    // A person may rename a log to any name.
+    if (isOtherOutput(file, history) && (isCompressedName(path) || !wasRenamed(stats))) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =
       wasRenamed(stats) ||
@@ -522,6 +526,12 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
     hasStem(path, logPath) ||
     (target !== undefined && changingPartOf(path).template === changingPartOf(target).template)
   );
+}
+
+/** Whether it has the extension of another kind of file than the log: `report-20270101.csv` or `report.err` beside `report.log`. */
+function isOtherOutput({ path }: NamedFile, { path: logPath, target }: History): boolean {
+  const [extension] = OTHER_OUTPUT.exec(uncompressedPath(path)) ?? [];
+  return extension !== undefined && target === undefined && !basename(logPath).includes(extension);
 }
 
 /** Rotation tools add a number or a date. People add `.bak`. */

@@ -159,3 +159,46 @@ suite("on a file server whose clock differs by a minute", () => {
     await scenario.assertShipped();
   });
 });
+
+suite("a program's other output is not taken for a missed log", () => {
+  for (const name of ["app-20270104.csv", "app-20270104.sql", "app.20270104.err"])
+    test(`if a job writes ${name} before its first line`, async () => {
+      await using scenario = await Scenario.open();
+      await change(scenario, (log) => writeFileSync(log, ""));
+      await scenario.start("*.log");
+      await scenario.writeForeign(name);
+      await scenario.write("app.log");
+      await scenario.assertShipped();
+    });
+
+  for (const [name, rotated] of [
+    ["app.err", "app.err.1.gz"],
+    ["app_server.json", "app-2027-01-04-1.json.gz"],
+  ] as const)
+    test(`if ${name} is rotated with the log, and written first, while no agent runs`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.write("app.log");
+      await scenario.writeForeign(name);
+      await scenario.start("*.log");
+      await scenario.whileDown(async () => {
+        await scenario.move("app.log", "app.log.1.gz");
+        await scenario.move(name, rotated);
+        await scenario.writeForeign(name);
+        await scenario.write("app.log");
+      });
+      await scenario.assertShipped();
+    });
+
+  test("but a log that a person has renamed to such a name is reported", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("*.log");
+    await scenario.whileDown(async () => {
+      await scenario.move("app.log", "app.log.1");
+      await scenario.writeForeign("app.log");
+      await scenario.move("app.log", "app.err");
+      await scenario.write("app.log");
+    });
+    await scenario.assertShipped({ lossRecords: 1 });
+  });
+});
