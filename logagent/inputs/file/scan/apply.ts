@@ -314,7 +314,13 @@ export async function applyLocations(
       continue;
     const stream =
       known?.key === key && known.logPath === result.logPath ? known : locate(known, result, streams);
-    if (startsAtEnd && isMatched && "stats" in result.place)
+    // A log that another entry has followed continues, also in the file that a rotation has put at its path since.
+    if (
+      startsAtEnd &&
+      isMatched &&
+      "stats" in result.place &&
+      ![...deps.checkpoints.ofPath(result.logPath)].some(wasAtPath)
+    )
       stream.skipTo ??= Number(result.place.stats.size);
     closed.set(stream, result);
     if (result.place.kind === "taken") taken.add(result.logPath);

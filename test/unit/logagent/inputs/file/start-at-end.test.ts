@@ -1,8 +1,18 @@
 import assert from "node:assert/strict";
-import { appendFileSync, type BigIntStats, type Stats, statSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  type BigIntStats,
+  renameSync,
+  type Stats,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { afterEach, suite, test } from "node:test";
+import { followPaths } from "../../../../../logagent/inputs/file/follow-paths.ts";
 import { type FsWatcher, real, watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
+import { copyTruncate, kernelTick, openCase } from "./reported-bugs/tail-case.ts";
 
 /** Makes a file reuse another's inode number. `births: false`: the file system has no creation times. */
 class ReusedNumber implements FsWatcher {
@@ -40,6 +50,29 @@ class ReusedNumber implements FsWatcher {
 
 suite("from: end", () => {
   afterEach(() => watchFs(undefined));
+
+  for (const rotation of ["rename", "copytruncate"])
+    test(`a new path skips nothing of a known log after a ${rotation} while no agent ran`, async () => {
+      await using fixture = await openCase();
+      const log = fixture.path("app.log");
+      writeFileSync(log, "old\n");
+      let running = fixture.start({ path: log, from: "end" });
+      await fixture.run(running, 2_000);
+      appendFileSync(log, "1\n");
+      await fixture.run(running, 2_000);
+      await fixture.stop(running);
+      await kernelTick();
+      appendFileSync(log, "2\n");
+      (rotation === "rename" ? renameSync : copyTruncate)(log, `${log}.1`);
+      await kernelTick();
+      appendFileSync(log, "3\n");
+      writeFileSync(fixture.path("other.log"), "skipped\n");
+      await followPaths([{ path: fixture.path("*.log"), topic: "t" }], fixture.deps);
+      running = fixture.start({ path: fixture.path("*.log"), from: "end" });
+      await fixture.run(running, 12_000);
+      await fixture.stop(running);
+      assert.deepEqual(fixture.sink.lines(), ["1", "2", "3"]);
+    });
 
   for (const hasBirths of [true, false]) {
     test(`a later file that reuses the inode of a preexisting one is read from its start, ${hasBirths ? "with" : "without"} creation times`, async () => {
