@@ -22,8 +22,8 @@ const ROTATED = String.raw`(?:[-._]\d[-._\d]*|\.old|\.migrated)?(?:\.(?:gz|xz|bz
 const named = ({ source }: RegExp) => new RegExp(`/(?:${source})${ROTATED}`);
 
 const FORMATS: readonly Format[] = [
-  // utmp(5), lastlog(8), faillog(5), pam_tally2(8) and acct(5).
-  { name: named(/[uwb]tmpx?|lastlog|faillog|tallylog|pacct/) },
+  // utmp(5), lastlog(8), faillog(5), pam_tally2(8), acct(5), and the file of each user of pam_faillock(8).
+  { name: named(/[uwb]tmpx?|lastlog|faillog|tallylog|pacct|faillock\/[^/]+/) },
   // systemd's "LPKSHHRH".
   { name: named(/[^/]+\.journal~?/), magic: /^4c504b5348485248/ },
   // wtmpdb and lastlog2: an SQLite database, its rollback journal before and after the sync, its WAL and the WAL's index.
@@ -34,8 +34,10 @@ const FORMATS: readonly Format[] = [
   // sysstat and atop, in either byte order. sysstat's `sarDD` reports are text.
   { name: named(/sa\d\d|sa\d{8}/), magic: /^(?:96d5|d596)/ },
   { name: named(/atop_\d{8}/), magic: /^(?:efbeedfe|feedbeef)/ },
+  // The binary log of MySQL and MariaDB, whose header changes when it is closed.
+  { name: named(/[^/]*bin(?:log)?\.\d{6}/), magic: /^fe62696e/ },
   // Each run of apt replaces this dump of its planner's input. It looks like the archive of a log that was never seen.
-  { name: /^\/eipp\.log\.xz$/, magic: /^fd377a585a00/ },
+  { name: /\/eipp\.log\.xz$/, magic: /^fd377a585a00/ },
 ];
 
 /** systemd links /var/log/README to this page. It is no log either, and the default `allow` would refuse it. */
@@ -97,7 +99,7 @@ export function binaryFileNotes(paths: Iterable<string>): Problem[] {
 }
 
 function formatOf(path: string): Format | undefined {
-  const last = path.slice(path.lastIndexOf("/"));
+  const last = path.slice(Math.max(0, path.lastIndexOf("/", path.lastIndexOf("/") - 1)));
   return path.endsWith(".log") ? undefined : FORMATS.find(({ name }) => name.test(last));
 }
 

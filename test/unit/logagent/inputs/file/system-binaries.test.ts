@@ -32,6 +32,13 @@ const BINARIES = {
   "wtmp.db": Buffer.from("SQLite format 3\0\nroot"),
   sa01: struct("96d57521"),
   atop_20270101: struct("efbeedfe"),
+  "mysql-bin.000001": struct("fe62696e"),
+  "binlog.000002": struct("fe62696e"),
+  "faillock/ann": Buffer.concat([
+    Buffer.from("sshd"),
+    Buffer.alloc(50),
+    Buffer.from("01000a0a496b00000000", "hex"),
+  ]),
 };
 
 function assertNothingOwed({ checkpoints }: SourceFixture): void {
@@ -83,6 +90,7 @@ suite("binary system files", () => {
 
   test("are skipped, with the same note from the task, explain and the doctor", async () => {
     await using fixture = await openCase();
+    mkdirSync(fixture.path("faillock"));
     for (const [name, bytes] of Object.entries({ ...BINARIES, syslog: "text\n" }))
       writeFileSync(fixture.path(name), bytes);
     const running = fixture.start({ path: fixture.path("**") });
@@ -111,6 +119,7 @@ suite("binary system files", () => {
     const running = fixture.start({ path: fixture.path("**") });
     await fixture.run(running, 2_000);
     await fixture.waitForKernelClock();
+    mkdirSync(fixture.path("faillock"));
     for (const [name, bytes] of Object.entries(BINARIES)) writeFileSync(fixture.path(name), bytes);
     await fixture.run(running, 22_000);
     assert.deepEqual([fixture.sink.lines(), running.context.problems.list()], [["text"], []]);
