@@ -368,7 +368,16 @@ export class MissedFiles {
         ? view.declared.ownerOf(file.path, path) !== "other"
         : context.entry.rotated === undefined || isNamedAlike(file, history);
     const files: NamedFile[] = [];
-    for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
+    for (const folder of folders) {
+      const created = await this.#newFilesIn(folder);
+      const byLog = created.length === 0 ? undefined : (await view.names(folder)).byLog;
+      // `syslog` is a log of its own if it has never been renamed, and a `syslog.1` is beside it.
+      const isOwnLog = (file: NamedFile) =>
+        byLog?.get(basename(file.path))?.some(({ name }) => name.isAppended && name.suffix !== "") === true &&
+        !wasRenamed(file.stats) &&
+        !isNamedAlike(file, history);
+      files.push(...created.filter((file) => target !== undefined || !isOwnLog(file)));
+    }
     return files.filter(
       (file) =>
         !this.#isOfOtherLog(file, history) &&

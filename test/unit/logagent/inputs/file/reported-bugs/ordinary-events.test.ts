@@ -173,6 +173,7 @@ suite("a program's other output is not taken for a missed log", () => {
 
   for (const [name, rotated] of [
     ["app.err", "app.err.1.gz"],
+    ["syslog", "syslog.1"],
     ["app_server.json", "app-2027-01-04-1.json.gz"],
   ] as const)
     test(`if ${name} is rotated with the log, and written first, while no agent runs`, async () => {
