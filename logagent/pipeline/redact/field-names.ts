@@ -6,6 +6,7 @@ import type { Span } from "../parse/span.ts";
 const GROUP_SEPARATOR = 0x1d;
 const QUOTE = 0x22;
 const APOSTROPHE = 0x27;
+const SEMICOLON = 0x3b;
 const BACKSLASH = 0x5c;
 const WHITESPACE = " \t\r\n";
 const BEFORE_STRING = `${WHITESPACE},:={[(`;
@@ -13,9 +14,6 @@ const AFTER_STRING = `${WHITESPACE},;&}])`;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
 const GO_STRINGS = "[]string";
-const SPRING_VALUE = "rejected value [";
-/** The pairs of a Cookie header, up to the start of the last one. */
-const COOKIES = /^(?:[^\s=;]+=[^\s;]*; (?=[^\s=;]+=))+/;
 /** This much of a value decides how it ends. */
 const HEAD_BYTES = 64;
 /** Limits on the search for a tag, bracket or quote that may not exist. */
@@ -54,7 +52,7 @@ export function lastParts(names: readonly string[]): readonly string[] {
   return names.map((name) => name.split(".").findLast((part) => /[^*]/.test(part)) ?? name);
 }
 
-/** Matches the text before a value: an XML tag, a command's option, a JSON key, or a name and a separator. */
+/** Matches the text before a value: an XML tag, a command's option, a JSON key, a name and a separator, or a key of a Scala map. */
 export function labelPattern(names: readonly string[]): string {
   const name = namesPattern(names);
   const nested = namesPattern([...names, ...lastParts(names)]);
@@ -62,8 +60,9 @@ export function labelPattern(names: readonly string[]): string {
     String.raw`<(?:[\w.-]+:)?${nested}(?:\s[^<>]*)?>`,
     `--${name} +`,
     String.raw`(?:^|\W)${nested}["'][ \t]*:\s*`,
-    // MySQL quotes a name in backticks, a URL encodes the brackets of `user[password]`, and Scala prints a map with arrows.
-    String.raw`(?:^|\W|%5[Bb])${name}["'\x60]?(?:\]|%5[Dd])?(?:[ \t]{0,32}(?:=>|:=|[:=])| -> )[ \t]*`,
+    // MySQL quotes a name in backticks, and a URL encodes the brackets of `user[password]`.
+    String.raw`(?:^|\W|%5[Bb])${name}["'\x60]?(?:\]|%5[Dd])?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`,
+    String.raw`(?:\(|, )${name} -> `,
   ].join("|");
 }
 
@@ -88,16 +87,11 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   if (/^[?&]/.test(label) && label.endsWith("=") && !/^"|^'[^"&]*'/.test(head)) return upTo(`${WHITESPACE}&`);
   // In logfmt, `password= user=ann` has no password. Base64 may end in `=`.
   if (/\S=\s+$/.test(label) && /^[\w.-]+=[^=\s]/.test(head)) return [start, start];
-  // Spring's validation errors have the value verbatim.
-  if (head.startsWith(SPRING_VALUE)) {
-    const from = start + SPRING_VALUE.length;
-    return [
-      from,
-      orEnd(bytes.subarray(0, Math.min(end, from + ELEMENT_BYTES_MAX)).indexOf("]; codes", from, "latin1")),
-    ];
-  }
-  // Python may write `b'…'`, and PHP's `var_dump` writes `string(1) "…"`.
-  const [opening] = /^(?:[bu]|\s*string\(\d+\) )?["']/.exec(head) ?? [];
+  // Scala prints a map's values without quotes, and Spring's validation errors repeat the value.
+  if (label.endsWith("-> ") || head.startsWith("rejected value [")) return upTo("\n");
+  // Python may write `b'…'`, and PHP's `var_dump` writes `=> string(1) "…"`.
+  const [opening] =
+    (/=>\s*$/.test(label) ? /^(?:[bu]|\s*string\(\d+\) )?["']/ : /^[bu]?["']/).exec(head) ?? [];
   if (opening !== undefined) {
     const [from, quote] = [start + opening.length, opening.charCodeAt(opening.length - 1)];
     let close = closingQuote(bytes, from, end, quote);
@@ -134,12 +128,9 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   if (label.startsWith(";") && /^[^=;\n]*(?:;|$)/.test(head)) return upTo("\n;");
   // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
   const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + NEARBY_BYTES)) : -1;
-  const hasCookies = /cookie\W*$/i.test(label);
-  const [lead = ""] =
-    (hasCookies
-      ? COOKIES.exec(bytes.toString("latin1", start, Math.min(end, start + ELEMENT_BYTES_MAX)))
-      : SCHEME.exec(head)) ?? [];
-  return upTo(WHITESPACE, Math.max(from, start + lead.length));
+  const word = upTo(WHITESPACE, Math.max(from, start + (SCHEME.exec(head)?.[0].length ?? 0)));
+  // A Java map of headers has several cookies in one value.
+  return bytes[word[1] - 1] === SEMICOLON && /cookie=$/i.test(label) ? upTo("\n") : word;
 }
 
 /** Like {@link valueAfter}, but a value also ends at the separator before the fields that auditd adds. */

@@ -248,19 +248,22 @@ suite("a rule by field name", () => {
     ["user[password]=x my_password=y", "user[password]=*** my_password=y"],
     ["GET /login?user%5Bpassword%5D=x HTTP/1.1", "GET /login?user%5Bpassword%5D=*** HTTP/1.1"],
     ["SET `password` = 'x', n = 1", "SET `password` = '***', n = 1"],
-    ["Map(password -> x, n -> 1) password->len", "Map(password -> *** n -> 1) password->len"],
+    ["Map(n -> 1, password -> a b)", "Map(n -> 1, password -> ***"],
+    ["/reset/password -> 200 password->len", "/reset/password -> 200 password->len"],
+    ["reset password -> password: a b", "reset password -> password: ***"],
+    ['password: string(6) "a" b"', "password: ***"],
     ['["password"]=> string(3) "a b" n', '["password"]=> string(3) "***" n'],
     [
-      "on field 'password': rejected value [a] b]; codes [Size]",
-      "on field 'password': rejected value [***]; codes [Size]",
+      "on field 'password': rejected value [a]; codes [typeMismatch]; For input string: a",
+      "on field 'password': ***",
     ],
   ] as const)
     test(line, () => assert.equal(masked(rule, line), expected));
 
   test("masks all cookies in a Java map", () =>
     assert.equal(
-      masked({ fields: ["cookie"] }, "{cookie=theme=dark; lang=; JSESSIONID=x, accept=a; q=1}"),
-      "{cookie=*** accept=a; q=1}",
+      masked({ fields: ["cookie"] }, "cookie=Bearer x {a=1, cookie=theme=dark; JSESSIONID=x}"),
+      "cookie=*** {a=1, cookie=***",
     ));
 
   test("omits the text of a line that fails to parse, if only the parser knows the field", () => {
