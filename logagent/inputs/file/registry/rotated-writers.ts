@@ -26,11 +26,17 @@ interface Watched {
   isGone: boolean;
   /** It was written since the agent closed it, by a program that has not closed it yet. */
   hasWriter: boolean;
-  /**
-   * Set while a program has it open that opened it after it was gone, such as `shred` or a backup. That program's close shows who
-   * made the writes since then: a reader can't have.
-   */
-  visit?: { hasWrites: boolean } | undefined;
+  visit?: Visit | undefined;
+}
+
+/**
+ * Other programs have opened a file after it was gone, such as `shred` or a backup. If all of them turn out to be readers, the writes
+ * since then were those of the log's program.
+ */
+interface Visit {
+  /** Those that no reader's close has matched. */
+  opens: number;
+  writer: "none" | "open" | "closed";
 }
 
 /**
@@ -101,6 +107,7 @@ export class RotatedWriters {
   async close(): Promise<void> {
     await this.#opening;
     this.#drain();
+    for (const watched of this.#byKey.values()) if (watched.visit?.writer === "open") this.#written(watched);
     this.#inotify?.close();
     this.#inotify = undefined;
   }
@@ -116,18 +123,22 @@ export class RotatedWriters {
   #drain(): void {
     const events = (this.#inotify?.read() ?? []).filter((event) => event.kind === "self");
     // The kernel may report the truncation of `O_TRUNC` before its open.
-    for (const { watch, cause } of events) if (cause === "open") beginVisit(this.#byWatch.get(watch));
+    for (const { watch, cause } of events) if (cause === "open") visitOf(this.#byWatch.get(watch));
     for (const { watch, cause } of events) {
       const watched = this.#byWatch.get(watch);
-      const visit = watched?.visit;
-      if (watched === undefined || cause === undefined || (cause === "close" && visit)) this.#remove(watched);
-      else if (cause === "open") beginVisit(watched);
-      else if (cause === "close") this.#endWriter(watched);
-      else if (cause === "close-read-only") {
+      const visit = cause === "open" ? visitOf(watched) : watched?.visit;
+      if (watched === undefined || cause === undefined) this.#remove(watched);
+      else if (visit === undefined) {
+        if (cause === "write") this.#written(watched);
+        if (cause === "close") this.#endWriter(watched);
+      } else if (cause === "open") visit.opens += 1;
+      else if (cause === "write") visit.writer = "open";
+      else if (cause === "close") visit.writer = visit.writer === "none" ? "none" : "closed";
+      else if (visit.opens > 0 && --visit.opens === 0) {
         watched.visit = undefined;
-        if (visit?.hasWrites) this.#written(watched);
-      } else if (visit) visit.hasWrites = true;
-      else this.#written(watched);
+        if (visit.writer !== "none") this.#written(watched);
+        if (visit.writer === "closed") this.#endWriter(watched);
+      }
     }
   }
 
@@ -150,6 +161,7 @@ export class RotatedWriters {
   }
 }
 
-function beginVisit(watched: Watched | undefined): void {
-  if (watched?.isGone === true && !watched.hasWriter) watched.visit ??= { hasWrites: false };
+function visitOf(watched: Watched | undefined): Visit | undefined {
+  if (watched?.isGone === true && !watched.hasWriter) watched.visit ??= { opens: 0, writer: "none" };
+  return watched?.visit;
 }

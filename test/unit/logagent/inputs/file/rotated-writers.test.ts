@@ -105,6 +105,33 @@ suite("a rotated file that the agent has closed", () => {
       closeSync(fd);
     });
 
+  for (const end of ["the program exits", "the agent stops"])
+    test(`is reported if it is written while a backup has it open, and ${end}`, async (t) => {
+      const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+      renameSync(rotated, `${fixture.folder}/archived`);
+      await wait(15);
+      const backup = openSync(`${fixture.folder}/archived`, "r");
+      writeSync(fd, "lost\n");
+      if (end === "the agent stops") await fixture.registry.lateWrites.rotated.close();
+      closeSync(fd);
+      closeSync(backup);
+      await eventually(() => assert.equal(reports()[0], LOSS));
+    });
+
+  test("is not reported if it is moved out of sight, and a backup reads it while a tool overwrites it", async (t) => {
+    const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
+    closeSync(fd);
+    renameSync(rotated, `${fixture.folder}/archived`);
+    await wait(15);
+    const tool = openSync(`${fixture.folder}/archived`, "r+");
+    writeSync(tool, "noise");
+    readFileSync(`${fixture.folder}/archived`);
+    writeSync(tool, "noise");
+    closeSync(tool);
+    await fixture.registry.lateWrites.rotated.close();
+    assert.deepEqual(reports(), []);
+  });
+
   for (const flag of ["w", "r+"])
     test(`is not reported if it is moved out of sight, and later opened with ${flag} and overwritten`, async (t) => {
       const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
