@@ -54,7 +54,7 @@ const PATH_BYTES_MAX = 4_096;
 const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 /** Services write such files when they start or rotate their log. Docker saves a container's config beside its log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
-/** What a program writes beside its log. No rotation tool gives a log such an extension in place of its own. */
+/** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
 /** `app.log.2` or `app.2.log` was probably renamed more than once. */
 const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
@@ -87,6 +87,8 @@ interface History extends PathFacts {
   readonly target: string | undefined;
   /** A rotated file of the log is named after it. */
   readonly isNamingKnown: boolean;
+  /** Those of the log and its rotated files. */
+  readonly paths: readonly string[];
 }
 
 /**
@@ -240,6 +242,7 @@ export class MissedFiles {
       last,
       target: isDangling ? (lastPath ?? target) : target,
       isNamingKnown: names.some((one) => isNamedAfter(one, { log: path })),
+      paths: [path, ...names],
     };
   }
 
@@ -538,9 +541,11 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
 }
 
 /** Whether it has the extension of another kind of file than the log: `report-20270101.csv` or `report.err` beside `report.log`. */
-function isOtherOutput({ path }: NamedFile, { path: logPath, target }: History): boolean {
+function isOtherOutput({ path }: NamedFile, { paths, target }: History): boolean {
   const [extension] = OTHER_OUTPUT.exec(uncompressedPath(path)) ?? [];
-  return extension !== undefined && target === undefined && !basename(logPath).includes(extension);
+  return (
+    extension !== undefined && target === undefined && !paths.some((one) => basename(one).includes(extension))
+  );
 }
 
 /** Rotation tools add a number or a date. People add `.bak`. */

@@ -190,6 +190,19 @@ suite("a program's other output is not taken for a missed log", () => {
       await scenario.assertShipped();
     });
 
+  test("but an archive is reported if the log was rotated to such a name too", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("*.log");
+    await scenario.whileDown(async () => {
+      await scenario.move("app.log", "archive-20270104a.json");
+      await scenario.writeForeign("app.log");
+      await scenario.move("app.log", "archive-20270104b.json.gz");
+      await scenario.write("app.log");
+    });
+    await scenario.assertShipped({ lossRecords: 1 });
+  });
+
   test("but a log that a person has renamed to such a name is reported", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
