@@ -15,6 +15,8 @@ import { protectsText } from "../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import type { Candidate, StoredFile } from "./stored-files.ts";
 
+const seriesByListing = new WeakMap<Candidate["listing"], ReturnType<typeof previousInSeries>>();
+
 /** The framing state at offset 0. For a file that was never shipped, this reads the previous file, and throws like `openStored`. */
 export async function startPositionOf(
   { source, logPath }: StoredFile,
@@ -54,7 +56,8 @@ async function endOfStoredBefore(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
   );
-  const previous = rotated ?? seriesOf(candidate).previous.get(candidate.logPath);
+  const previous =
+    rotated ?? getOrCompute(seriesByListing, candidate.listing, previousInSeries).get(candidate.logPath);
   if (previous === undefined) return undefined;
   using file = OpenGeneration.open(previous);
   const { fd } = await file.content(options);
@@ -78,26 +81,6 @@ export async function followingOf(
     }
   }
   return "gone";
-}
-
-/** Whether a next file may continue the last line: the file was rotated, or its dated log has a later file. */
-export function mayBeTorn(candidate: Candidate): boolean {
-  return candidate.role === "rotated" || seriesOf(candidate).followed.has(candidate.logPath);
-}
-
-/** The order of a listing's dated logs, by path. */
-interface SeriesOrder {
-  readonly previous: ReadonlyMap<string, Generation | undefined>;
-  readonly followed: ReadonlySet<string | undefined>;
-}
-
-const seriesByListing = new WeakMap<Candidate["listing"], SeriesOrder>();
-
-function seriesOf({ listing }: Candidate): SeriesOrder {
-  return getOrCompute(seriesByListing, listing, () => {
-    const previous = previousInSeries(listing);
-    return { previous, followed: new Set(previous.values().map((file) => file?.logPath)) };
-  });
 }
 
 /** The other files of the same log, newest first. */

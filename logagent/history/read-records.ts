@@ -30,7 +30,7 @@ import { isStartOrHole } from "../pipeline/rules/surroundings.ts";
 import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import { RuleScheduler } from "../pipeline/scheduling/rule-scheduler.ts";
-import { followingOf, mayBeTorn, startPositionOf, textBefore } from "./adjacent-files.ts";
+import { followingOf, startPositionOf, textBefore } from "./adjacent-files.ts";
 import { LineSearch } from "./line-search.ts";
 import type { StoredFile } from "./stored-files.ts";
 
@@ -159,7 +159,7 @@ export class RecordReader {
       const adjacent = {
         following,
         previousFile: isFirstText ? await textBefore(this.#file, pipeline, { signal }) : undefined,
-        mayBeTorn: flush.final && candidate !== undefined && mayBeTorn(candidate),
+        mayBeTorn: isEnded || (candidate !== undefined && candidate.role !== "live"),
       };
       const input = { bytes: chunk, base, preceding, ...adjacent, from: 0, position, end, flush, origin };
       for await (const output of frameChunk(input, framing, run)) {

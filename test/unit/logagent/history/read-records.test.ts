@@ -114,17 +114,26 @@ test("RecordReader.runs() masks a secret across dated logs that were never shipp
   assert.deepEqual(replayed.sort(), ["*** paid", "first"]);
 });
 
-test("RecordReader.runs() masks no last word of a job's log that a final stop has shipped", async (t) => {
-  await using fixture = await SourceFixture.open();
-  const path = fixture.path("job.log");
-  writeFileSync(path, "job finished");
-  const stopGoal = () => ({ kind: "final" as const, untilMs: 30_000 });
-  const running = fixture.start({ path, redact: [{ preset: "email", replacement: "***" }] }, { stopGoal });
-  for (let step = 0; step < 20; step += 1) {
-    running.source.catchUp();
-    await fixture.step(running, 250);
-  }
-  const replayed = await replayAll(running.context, t.signal);
-  await fixture.stop(running);
-  assert.deepEqual([fixture.sink.lines(), replayed], [["job finished"], ["job finished"]]);
-});
+for (const [first, next] of [
+  ["a.1.log", "a.2.log"],
+  ["a-Mon.log", "a-Tue.log"],
+  ["a-20270101.log", "a-20270102.log"],
+] as const)
+  test(`RecordReader.runs() masks the torn end of ${first} as live shipping has, although ${next} is gone`, async (t) => {
+    await using fixture = await SourceFixture.open();
+    const running = fixture.start({
+      path: fixture.path("*.log"),
+      redact: [{ preset: "card-number", replacement: "***" }],
+    });
+    for (const [name, text] of Object.entries({ [first]: "card 41111111", [next]: "11111111 paid\n" })) {
+      await sleep(2 * KERNEL_TICK_MS);
+      writeFileSync(fixture.path(name), text);
+      await fixture.run(running, 5_000);
+    }
+    fixture.clock.advance(3_600_000);
+    await fixture.run(running, 5_000);
+    rmSync(fixture.path(next));
+    const replayed = await replayAll(running.context, t.signal);
+    await fixture.stop(running);
+    assert.deepEqual(replayed, ["card ***"]);
+  });
