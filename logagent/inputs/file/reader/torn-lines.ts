@@ -104,7 +104,9 @@ export class TornLines {
     const { file, stream, checkpoint } = shipment;
     const { context, series } = this.#streams;
     const isFirstAtPath = [...context.deps.checkpoints.ofPath(stream.logPath)].length === 1;
-    const before = isFirstAtPath ? series.before(file) : undefined;
+    // A dated log's second file follows its first. Other names of a series are reused.
+    const before =
+      isFirstAtPath || datedSeriesOf(stream.logPath) === undefined ? series.before(file) : undefined;
     const end =
       before !== undefined && this.#mayContinue(before)
         ? endOfOpenFile(before, pipeline)

@@ -38,8 +38,8 @@ interface SeriesName {
   /** The last number in its name, or 0 if there is none. */
   readonly number: number;
   readonly hasWeekday: boolean;
-  /** False for a Unix time, which workers also put in their names when they start. */
-  readonly isCalendarDate: boolean;
+  /** Whether the date begins a period. `rotatelogs` uses whole minutes, and any other Unix time may be when a worker started. */
+  readonly namesPeriod: boolean;
 }
 
 interface Member extends Omit<SeriesName, "series"> {
@@ -228,8 +228,8 @@ function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean
 }
 
 /** `worker-1.log` may only be quiet for a moment when `worker-2.log` begins, so its deletion or truncation is still reported. */
-function mayBeOfWorker({ isCalendarDate, file }: Member, next: Member): boolean {
-  if (isCalendarDate || isRestartOf(file, next.file)) return false;
+function mayBeOfWorker({ namesPeriod, file }: Member, next: Member): boolean {
+  if (namesPeriod || isRestartOf(file, next.file)) return false;
   if (APPENDED_NUMBER.test(file.stream.logPath)) return false;
   return next.file.mtimeMs - file.mtimeMs < IDLE_MS;
 }
@@ -283,6 +283,6 @@ function parseSeriesName(path: string): SeriesName {
     date: (inName ?? inFolder) && `${inFolder ?? ""} ${sortable ?? ""}`,
     number: Number(COUNTER.exec(name)?.[1] ?? 0),
     hasWeekday,
-    isCalendarDate: (inName ?? inFolder) !== undefined && unixTime === undefined,
+    namesPeriod: (inName ?? inFolder) !== undefined && Number(unixTime ?? 0) % 60 === 0,
   };
 }

@@ -103,6 +103,12 @@ suite("a secret that continues in a dated log's next file is masked", () => {
     assert.deepEqual(await linesOf([{ [FIRST]: `x\n${start}` }, replace], CARDS), ["***", "x"]);
   });
 
+  test("if that file reuses the name of a weekday", async () => {
+    const removeMonday: Step = (path) => rmSync(path("a-Mon.log"));
+    const steps = [{ "a-Mon.log": "x\n" }, { "a-Sun.log": start }, removeMonday, { "a-Mon.log": rest }];
+    assert.deepEqual(await linesOf(steps, CARDS), ["*** paid", "x"]);
+  });
+
   test("if that file has the same date", async () => {
     const rotate: Step = (path) => renameSync(path(SECOND), path(`${SECOND}.1`));
     const steps = [{ [FIRST]: "x\n" }, { [SECOND]: start }, rotate, { [SECOND]: rest }];
@@ -112,9 +118,15 @@ suite("a secret that continues in a dated log's next file is masked", () => {
 
 test("a worker's log that is named by its start time may still be written after the next worker's has begun", async () => {
   const finish: Step = (path) => {
-    appendFileSync(path("worker-1798761600.log"), "result\n");
-    rmSync(path("worker-1798761600.log"));
+    appendFileSync(path("worker-1798761601.log"), "result\n");
+    rmSync(path("worker-1798761601.log"));
   };
-  const steps = [{ "worker-1798761600.log": "first\n" }, { "worker-1798761605.log": "second\n" }, finish];
+  const steps = [{ "worker-1798761601.log": "first\n" }, { "worker-1798761605.log": "second\n" }, finish];
   assert.deepEqual((await resultOf(steps)).losses, ["gone while nobody held it"]);
+});
+
+test("a shipped file of rotatelogs may be deleted during a restart", async () => {
+  const remove: Step = (path) => rmSync(path("a-1798761600.log"));
+  const steps = [{ "a-1798761600.log": "first\n" }, { "a-1798765200.log": "second\n" }, remove];
+  assert.deepEqual((await resultOf(steps)).losses, []);
 });
