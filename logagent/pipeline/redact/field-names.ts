@@ -62,7 +62,7 @@ export function labelPattern(names: readonly string[]): string {
     String.raw`(?:^|\W)${nested}["'][ \t]*:\s*`,
     // MySQL quotes a name in backticks, and a URL encodes the brackets of `user[password]`.
     String.raw`(?:^|\W|%5[Bb])${name}["'\x60]?(?:\]|%5[Dd])?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`,
-    String.raw`(?:\(|, )${name} -> `,
+    String.raw`(?:\(|, )(?:[\w.-]*[.-])?${name} -> `,
   ].join("|");
 }
 
