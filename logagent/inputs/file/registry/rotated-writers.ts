@@ -26,15 +26,15 @@ interface Watched {
   isGone: boolean;
   /** It was written since the agent closed it, by a program that has not closed it yet. */
   hasWriter: boolean;
-  visit?: Visit | undefined;
+  sharing?: Sharing | undefined;
 }
 
 /**
  * Other programs have opened a file after it was gone, such as `shred` or a backup. If all of them turn out to be readers, the writes
  * since then were those of the log's program.
  */
-interface Visit {
-  /** Those that no reader's close has matched. */
+interface Sharing {
+  /** Those that no close without a write has matched. */
   opens: number;
   writer: "none" | "open" | "closed";
 }
@@ -67,7 +67,7 @@ export class RotatedWriters {
     const key = stableKeyOf(checkpoint);
     const known = this.#byKey.get(key);
     if (known?.isGone === true) this.#endWriter(known);
-    if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false, visit: undefined });
+    if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false, sharing: undefined });
     if (known !== undefined || openInotify === undefined || this.#byKey.size >= WATCHES_MAX) return;
     const watched = { key, checkpoint, path, isGone: false, hasWriter: false };
     this.#byKey.set(key, watched);
@@ -107,7 +107,8 @@ export class RotatedWriters {
   async close(): Promise<void> {
     await this.#opening;
     this.#drain();
-    for (const watched of this.#byKey.values()) if (watched.visit?.writer === "open") this.#written(watched);
+    for (const watched of this.#byKey.values())
+      if (watched.sharing?.writer === "open") this.#written(watched);
     this.#inotify?.close();
     this.#inotify = undefined;
   }
@@ -123,21 +124,22 @@ export class RotatedWriters {
   #drain(): void {
     const events = (this.#inotify?.read() ?? []).filter((event) => event.kind === "self");
     // The kernel may report the truncation of `O_TRUNC` before its open.
-    for (const { watch, cause } of events) if (cause === "open") visitOf(this.#byWatch.get(watch));
+    for (const { watch, cause } of events) if (cause === "open") sharingOf(this.#byWatch.get(watch));
     for (const { watch, cause } of events) {
       const watched = this.#byWatch.get(watch);
-      const visit = cause === "open" ? visitOf(watched) : watched?.visit;
+      const sharing = cause === "open" ? sharingOf(watched) : watched?.sharing;
       if (watched === undefined || cause === undefined) this.#remove(watched);
-      else if (visit === undefined) {
+      else if (sharing === undefined) {
         if (cause === "write") this.#written(watched);
         if (cause === "close") this.#endWriter(watched);
-      } else if (cause === "open") visit.opens += 1;
-      else if (cause === "write") visit.writer = "open";
-      else if (cause === "close") visit.writer = visit.writer === "none" ? "none" : "closed";
-      else if (visit.opens > 0 && --visit.opens === 0) {
-        watched.visit = undefined;
-        if (visit.writer !== "none") this.#written(watched);
-        if (visit.writer === "closed") this.#endWriter(watched);
+      } else if (cause === "open") sharing.opens += 1;
+      else if (cause === "write") sharing.writer = "open";
+      // `touch` opens a file for writing too.
+      else if (cause === "close" && sharing.writer !== "none") sharing.writer = "closed";
+      else if (sharing.opens > 0 && --sharing.opens === 0) {
+        watched.sharing = undefined;
+        if (sharing.writer !== "none") this.#written(watched);
+        if (sharing.writer === "closed") this.#endWriter(watched);
       }
     }
   }
@@ -161,7 +163,7 @@ export class RotatedWriters {
   }
 }
 
-function visitOf(watched: Watched | undefined): Visit | undefined {
-  if (watched?.isGone === true && !watched.hasWriter) watched.visit ??= { opens: 0, writer: "none" };
-  return watched?.visit;
+function sharingOf(watched: Watched | undefined): Sharing | undefined {
+  if (watched?.isGone === true && !watched.hasWriter) watched.sharing ??= { opens: 0, writer: "none" };
+  return watched?.sharing;
 }

@@ -93,6 +93,7 @@ suite("a rotated file that the agent has closed", () => {
   for (const order of [
     ["backup", "write"],
     ["write", "backup"],
+    ["touch", "write"],
   ])
     test(`is reported if it is moved out of sight, and then has a ${order.join(" and a ")}`, async (t) => {
       const { fixture, fd, rotated, wait, reports } = await closedUnderWriter(t);
@@ -100,7 +101,7 @@ suite("a rotated file that the agent has closed", () => {
       await wait(15);
       for (const step of order)
         if (step === "write") writeSync(fd, "lost\n");
-        else readFileSync(`${fixture.folder}/archived`);
+        else closeSync(openSync(`${fixture.folder}/archived`, step === "touch" ? "a" : "r"));
       await eventually(() => assert.deepEqual(reports(), [LOSS, "deleted-file-in-use"]));
       closeSync(fd);
     });
