@@ -103,14 +103,14 @@ export class TornLines {
   async #findTextBefore(shipment: Shipment, pipeline: LinePipeline): Promise<PipelineInput["previousFile"]> {
     const { file, stream, checkpoint } = shipment;
     const { context, series } = this.#streams;
-    const isFirstAtPath = [...context.deps.checkpoints.ofPath(stream.logPath)].length === 1;
-    // A dated log's second file follows its first. Other names of a series are reused.
-    const before =
-      isFirstAtPath || datedSeriesOf(stream.logPath) === undefined ? series.before(file) : undefined;
-    const end =
-      before !== undefined && this.#mayContinue(before)
-        ? endOfOpenFile(before, pipeline)
-        : this.#latestEnds.get(stream.path);
+    const earlier = [...context.deps.checkpoints.ofPath(stream.logPath)].filter((one) => one !== checkpoint);
+    const before = series.before(file);
+    // A log of a series may be rotated too, or reuse last week's name. The file that was written last is the one to continue.
+    const followsSeries =
+      before !== undefined &&
+      this.#mayContinue(before) &&
+      earlier.every(({ seen, writtenAtMs = 0 }) => seen === 0 || writtenAtMs < before.mtimeMs);
+    const end = followsSeries ? endOfOpenFile(before, pipeline) : this.#latestEnds.get(stream.path);
     // An older file that lacks a descriptor doesn't hold up this one for long.
     const isLatest = end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued");
     const isAtEnd = isLatest && end.to >= end.checkpoint.seen;
@@ -120,7 +120,7 @@ export class TornLines {
       return "lost";
     if (isAtEnd) return end.text;
     // A listing for each new log would cost too much in a directory of jobs.
-    const isNewLog = isFirstAtPath && msOf(checkpoint.birthtimeNs) > this.#startedAtMs;
+    const isNewLog = earlier.length === 0 && msOf(checkpoint.birthtimeNs) > this.#startedAtMs;
     const bytes = isNewLog ? undefined : await endOfPreviousFile(shipment, context, SECRET_BYTES_MAX);
     return bytes === undefined || bytes === "unreadable" ? undefined : pipeline.unfinishedEnd(bytes);
   }

@@ -109,6 +109,12 @@ suite("a secret that continues in a dated log's next file is masked", () => {
     assert.deepEqual(await linesOf(steps, CARDS), ["*** paid", "x"]);
   });
 
+  test("if that file was rotated while it was still empty", async () => {
+    const rotate: Step = (path) => renameSync(path(SECOND), path(`${SECOND}.1`));
+    const steps = [{ [FIRST]: start }, { [SECOND]: "" }, rotate, { [SECOND]: rest }, IDLE_MS];
+    assert.deepEqual(await linesOf(steps, CARDS), masked);
+  });
+
   test("if that file has the same date", async () => {
     const rotate: Step = (path) => renameSync(path(SECOND), path(`${SECOND}.1`));
     const steps = [{ [FIRST]: "x\n" }, { [SECOND]: start }, rotate, { [SECOND]: rest }];

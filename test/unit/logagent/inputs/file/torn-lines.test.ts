@@ -134,6 +134,28 @@ suite("a torn line keeps its secret", () => {
     assert.deepEqual(fixture.sink.lines(), ["one", "***", "card ***", "*** paid", "done", "whole"]);
   });
 
+  test("if it is a worker's, and the log of the worker before it is idle", async () => {
+    await using fixture = await SourceFixture.open();
+    fixture.clock.wallOffsetMs = Date.now();
+    const running = fixture.start({ path: fixture.path("*.log"), ...CARDS });
+    const path = fixture.path("w-2.log");
+    for (const step of [
+      () => appendFileSync(fixture.path("w-1.log"), "idle\n"),
+      () => appendFileSync(path, "card 41111111"),
+      () => fixture.clock.advance(3_600_000),
+      () => {
+        renameSync(path, `${path}.1`);
+        appendFileSync(path, "11111111 paid\n");
+      },
+    ]) {
+      await sleep(2 * KERNEL_TICK_MS);
+      step();
+      await fixture.run(running, 15_000);
+    }
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), ["idle", "card ***", "*** paid"]);
+  });
+
   test("if the log is renamed long before its next file appears", async () => {
     await using fixture = await SourceFixture.open();
     const path = fixture.path("app.log");
