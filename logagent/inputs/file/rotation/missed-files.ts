@@ -170,10 +170,12 @@ export class MissedFiles {
     // If the last file has kept its name in the link's former target, no other file has had that name.
     const isRuledOut = (file: NamedFile) =>
       dirname(file.path) === switched?.former && lastPath === join(switched.former, basename(path));
-    const ofPath = (await this.#unknownFiles(history)).filter(
-      (file) =>
-        this.#mayBeCopy(file, history) || (!isRuledOut(file) && this.#mayHaveBeenAtPath(file, history)),
-    );
+    const ofPath: NamedFile[] = [];
+    for (const file of await this.#unknownFiles(history)) {
+      const fits =
+        this.#mayBeCopy(file, history) || (!isRuledOut(file) && this.#mayHaveBeenAtPath(file, history));
+      if (fits && !(await this.#isOwnLog(file, history))) ofPath.push(file);
+    }
     return switched === undefined
       ? ofPath
       : [...new Set([...ofPath, ...(await this.#leftBehind(switched, path))])];
@@ -371,16 +373,7 @@ export class MissedFiles {
         ? view.declared.ownerOf(file.path, path) !== "other"
         : context.entry.rotated === undefined || isNamedAlike(file, history);
     const files: NamedFile[] = [];
-    for (const folder of folders) {
-      const created = await this.#newFilesIn(folder);
-      const byLog = created.length === 0 ? undefined : (await view.names(folder)).byLog;
-      // `syslog` is a log of its own if it has never been renamed, and a `syslog.1` is beside it.
-      const isOwnLog = (file: NamedFile) =>
-        byLog?.get(basename(file.path))?.some(({ name }) => name.isAppended && name.suffix !== "") === true &&
-        !wasRenamed(file.stats) &&
-        !isNamedAlike(file, history);
-      files.push(...created.filter((file) => target !== undefined || !isOwnLog(file)));
-    }
+    for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
     return files.filter(
       (file) =>
         !this.#isOfOtherLog(file, history) &&
@@ -388,6 +381,14 @@ export class MissedFiles {
         mayBeOfLog(file) &&
         !this.#listsRotatedFiles(file, path),
     );
+  }
+
+  /** `syslog` is a log of its own if it has never been renamed, and a `syslog.1` is beside it. */
+  async #isOwnLog(file: NamedFile, history: History): Promise<boolean> {
+    const { path, stats } = file;
+    if (history.target !== undefined || wasRenamed(stats) || isCompressedName(path)) return false;
+    const rotated = (await this.#search.view.names(dirname(path))).byLog.get(basename(path)) ?? [];
+    return rotated.some(({ name }) => name.isAppended && name.suffix !== "") && !isNamedAlike(file, history);
   }
 
   /** rotating-file-stream lists the rotated files of `app.log` in `app.log.txt`. People rename logs to that name too. */
