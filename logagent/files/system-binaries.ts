@@ -12,7 +12,6 @@ import { type OpenLimits, openLogFile, peek } from "./open.ts";
 import { bytesAt } from "./probe.ts";
 
 interface Format {
-  readonly name: RegExp;
   /** The first bytes, in hex. Without it, the file is an array of C structs that are padded with zeros. */
   readonly magic?: RegExp;
 }
@@ -21,9 +20,9 @@ interface Format {
 const ROTATED = String.raw`(?:[-._]\d[-._\d]*|\.old|\.migrated)?(?:\.(?:gz|xz|bz2|zst))?$`;
 const named = ({ source }: RegExp) => new RegExp(`/(?:${source})${ROTATED}`);
 
-const FORMATS: readonly Format[] = [
-  // utmp(5), lastlog(8), faillog(5), pam_tally2(8), acct(5), and the file of each user of pam_faillock(8).
-  { name: named(/[uwb]tmpx?|lastlog|faillog|tallylog|pacct|faillock\/[^/]+/) },
+const FORMATS: readonly (Format & { readonly name: RegExp })[] = [
+  // utmp(5), lastlog(8), faillog(5), pam_tally2(8) and acct(5).
+  { name: named(/[uwb]tmpx?|lastlog|faillog|tallylog|pacct/) },
   // systemd's "LPKSHHRH".
   { name: named(/[^/]+\.journal~?/), magic: /^4c504b5348485248/ },
   // wtmpdb and lastlog2: an SQLite database, its rollback journal before and after the sync, its WAL and the WAL's index.
@@ -99,8 +98,12 @@ export function binaryFileNotes(paths: Iterable<string>): Problem[] {
 }
 
 function formatOf(path: string): Format | undefined {
-  const last = path.slice(Math.max(0, path.lastIndexOf("/", path.lastIndexOf("/") - 1)));
-  return path.endsWith(".log") ? undefined : FORMATS.find(({ name }) => name.test(last));
+  if (path.endsWith(".log")) return undefined;
+  const nameAt = path.lastIndexOf("/");
+  // pam_faillock(8) has a file of structs for each user.
+  if (path.endsWith("/faillock", nameAt)) return {};
+  const last = path.slice(nameAt);
+  return FORMATS.find(({ name }) => name.test(last));
 }
 
 function startsAs({ magic }: Format, bytes: Buffer): boolean {
