@@ -6,7 +6,7 @@ import { O_CLOEXEC } from "./open.ts";
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
 /** `close` is that of a writer. */
-type Cause = "open" | "write" | "close" | "close-read-only";
+export type Cause = "open" | "write" | "close" | "close-read-only";
 
 export type InotifyEvent =
   | {

@@ -101,7 +101,7 @@ export class BatchedSink implements Sink {
   /** Changes the in-flight limit (record framing included), and empties the buffer pools. */
   limitInFlight(bytes: number): void {
     this.#budget.resize(bytes);
-    // A buffer that no pool takes back stays resident until a GC, so a smaller pool needs more memory.
+    // A buffer that doesn't fit into its pool stays resident until a GC, so a smaller pool needs more memory.
     this.#spareBytes = bytes;
     this.#shareSpares();
   }

@@ -1,6 +1,6 @@
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import type { WriterInotify } from "../../../files/inotify.ts";
+import type { Cause, WriterInotify } from "../../../files/inotify.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 
@@ -129,18 +129,21 @@ export class RotatedWriters {
       const watched = this.#byWatch.get(watch);
       const sharing = cause === "open" ? sharingOf(watched) : watched?.sharing;
       if (watched === undefined || cause === undefined) this.#remove(watched);
-      else if (sharing === undefined) {
-        if (cause === "write") this.#written(watched);
-        if (cause === "close") this.#endWriter(watched);
-      } else if (cause === "open") sharing.opens += 1;
-      else if (cause === "write") sharing.writer = "open";
-      // `touch` opens a file for writing too.
-      else if (cause === "close" && sharing.writer !== "none") sharing.writer = "closed";
-      else if (sharing.opens > 0 && --sharing.opens === 0) {
-        watched.sharing = undefined;
-        if (sharing.writer !== "none") this.#written(watched);
-        if (sharing.writer === "closed") this.#endWriter(watched);
-      }
+      else if (sharing !== undefined) this.#whileShared(watched, sharing, cause);
+      else if (cause === "write") this.#written(watched);
+      else if (cause === "close") this.#endWriter(watched);
+    }
+  }
+
+  #whileShared(watched: Watched, sharing: Sharing, cause: Cause): void {
+    if (cause === "open") sharing.opens += 1;
+    else if (cause === "write") sharing.writer = "open";
+    // `touch` opens a file for writing too, and its close counts as a reader's.
+    else if (cause === "close" && sharing.writer !== "none") sharing.writer = "closed";
+    else if (sharing.opens > 0 && --sharing.opens === 0) {
+      watched.sharing = undefined;
+      if (sharing.writer !== "none") this.#written(watched);
+      if (sharing.writer === "closed") this.#endWriter(watched);
     }
   }
 
