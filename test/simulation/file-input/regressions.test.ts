@@ -45,6 +45,26 @@ suite("the file input", () => {
       await assertHolds({ hasBirthTimes: false, ops: [...before, stop, remove, foreign] });
   });
 
+  suite("ships the unfinished last line of a truncated file", () => {
+    const unfinished = { op: "append", text: '{"status": "ok"}' } as const;
+    const cases: Record<string, readonly Operation[]> = {
+      "if it is the only line": [unfinished, poll],
+      "after many lines": [{ op: "append", lines: 400 }, poll, ackAll, unfinished, poll, ackAll],
+      "while the lines before it are in flight": [append, unfinished, poll],
+      "after a restart": [append, unfinished, poll, ackAll, stop, start, poll],
+    };
+    const ends = { "": [], ", and then a crash": [poll, poll, { op: "crash" }] } as const;
+    for (const [name, before] of Object.entries(cases))
+      for (const [suffix, after] of Object.entries(ends))
+        test(name + suffix, async () => {
+          for (const delivery of ["at-least-once", "exactly-once"] as const) {
+            const outcome = await simulate({ delivery, ops: [...before, truncate, append, ...after] });
+            if (outcome.violation !== undefined) assert.fail(report(outcome));
+            assert.equal(outcome.certainLosses, 0, outcome.transcript.join("\n"));
+          }
+        });
+  });
+
   test("ships the unfinished last line of a file in the disk buffer before the next file", () =>
     assertHolds({
       ops: [

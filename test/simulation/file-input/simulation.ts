@@ -52,6 +52,8 @@ export interface Outcome {
   readonly contents: number;
   readonly deliveries: number;
   readonly losses: number;
+  /** The loss records that have a size. */
+  readonly certainLosses: number;
   /** The withheld lines that replays have sent. */
   readonly replayed: number;
   /** The values in Kafka. Empty if the lines are plain. */
@@ -131,6 +133,7 @@ class Simulation {
       contents: world.contents.length,
       deliveries: this.#agents.sink.deliveryCount,
       losses: this.#oracle.losses.length,
+      certainLosses: this.#oracle.losses.filter(({ to }) => to !== "unknown").length,
       replayed: this.#agents.records.replayedEvents,
       values: this.#agents.records.records.map(({ value }) => value),
     };

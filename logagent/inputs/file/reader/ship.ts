@@ -202,6 +202,8 @@ async function shipChunk(
   if (failure !== undefined) throw failure;
   if (permit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
+  if (isAtEnd && file.stream === stream)
+    context.deps.registry.buffer.unfinished.note(file, chunk.bytes.subarray(0, end), base);
   // The next shipment has the settings for the rest.
   if (end < read.end) return until === settingsUntil ? "stopped" : "more";
   if (read.endsAtNewHole) return "stopped";

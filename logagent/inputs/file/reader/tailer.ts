@@ -407,8 +407,7 @@ export class Tailer {
       return;
     }
     // The loss record left out the chunk in memory. Its unfinished line is lost too.
-    if (stream.location === "done")
-      this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: stream.sentTo });
+    if (stream.location === "done") this.#streams.loseUnsaved(checkpoint);
     file.pollAt(0);
   }
 

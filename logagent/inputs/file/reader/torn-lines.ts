@@ -59,14 +59,20 @@ export class TornLines {
 
   /** `bytes` end at the offset `to`, which is the end of the file. A truncation may leave no copy of them. */
   reachedEnd(
-    { stream, checkpoint }: Shipment,
+    { file, stream, checkpoint, flush }: Shipment,
     pipeline: LinePipeline,
     { bytes, to }: { readonly bytes: Buffer; readonly to: number },
   ): void {
     if (!pipeline.masksTornLines(checkpoint.path)) return;
     const latestMs = this.#latestEnds.get(stream.path)?.checkpoint.startedAtMs ?? 0;
-    if (latestMs <= (checkpoint.startedAtMs ?? latestMs))
-      this.#latestEnds.set(stream.path, { checkpoint, to, text: pipeline.unfinishedEnd(bytes) });
+    if (latestMs > (checkpoint.startedAtMs ?? latestMs)) return;
+    const text = pipeline.unfinishedEnd(bytes);
+    this.#latestEnds.set(stream.path, { checkpoint, to, text });
+    if (text === undefined || !file.isNameless || !flush.final) return;
+    // After a restart, no file has this text.
+    const next = stream.path.streams[stream.path.streams.indexOf(stream) + 1];
+    if (next?.checkpoint !== undefined && next.sentTo === 0)
+      this.#streams.dispatch(next.checkpoint, { kind: "lineContinued", startPosition: SECOND_PART });
   }
 
   /** Whether the file was rotated. One that is only deleted, or read by `--once`, is a job's output that lacks its last newline. */

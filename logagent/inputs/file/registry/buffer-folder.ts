@@ -2,7 +2,7 @@ import { type BigIntStats, closeSync, linkSync, openSync, readdirSync, rmSync } 
 import { join } from "node:path";
 import { ignoreMissing, isMissing, unlessSystemError } from "../../../../base/errors.ts";
 import { withFile } from "../../../../base/fs/atomic-file.ts";
-import type { Disk } from "../../../../base/fs/disk.ts";
+import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { type Digest, digestOfFile } from "../../../files/digest.ts";
 import { TAIL_BYTES } from "../../../files/hash.ts";
@@ -17,7 +17,7 @@ import { BufferedCopy } from "./buffered-copy.ts";
 import type { NewlyOpen, OpenFile } from "./open-file.ts";
 
 /** A copy has this much of the start of its stream, for the fingerprint and the encoding. */
-const HEAD_BYTES = 4096;
+export const HEAD_BYTES = 4096;
 /** The head, and both ends of the copied range, may each take up a block. */
 const OVERHEAD_BYTES = 3 * 4096;
 
@@ -28,6 +28,22 @@ export interface Copy {
   readonly stats: BigIntStats;
   /** When it was last written, in milliseconds since the Unix epoch. */
   readonly changedAtMs: number;
+}
+
+/** A stream's first bytes, and those from an offset to its end. */
+export interface StreamParts {
+  readonly head: Buffer;
+  readonly from: number;
+  readonly rest: Buffer;
+  readonly mtimeMs: number;
+}
+
+interface Target {
+  readonly disk: Disk;
+  /** The durable offset of the stream. */
+  readonly offset: number;
+  /** Disk space, in bytes. */
+  readonly room: number;
 }
 
 type Stream = Pick<Checkpoint, "id" | "streamId">;
@@ -126,10 +142,7 @@ export class BufferFolder {
    * Adds as many whole lines to a file's copy as fit into `room` bytes. A new copy starts at `offset`, and its name is
    * durable only after the folders are synced. Throws disk errors.
    */
-  async append(
-    file: OpenFile,
-    { disk, offset, room }: { readonly disk: Disk; readonly offset: number; readonly room: number },
-  ): Promise<void> {
+  async append(file: OpenFile, { disk, offset, room }: Target): Promise<void> {
     const { checkpoint, size, fd } = file;
     const end = this.endOf(checkpoint);
     const from = end > 0 ? end : Math.max(0, offset - TAIL_BYTES);
@@ -141,15 +154,38 @@ export class BufferFolder {
       { from: 0, to: end > 0 ? 0 : Math.min(HEAD_BYTES, from) },
       { from, to },
     ];
-    if (end === 0) rmSync(this.#checksumsOf(checkpoint), { force: true });
+    const mtimeMs = file.archiveMtimeMs ?? file.mtimeMs;
     file.retain();
+    try {
+      await this.#write(checkpoint, { disk, offset, mtimeMs }, (copy) => copyRanges(fd, copy, ranges));
+    } finally {
+      file.release();
+    }
+  }
+
+  /** Makes the copy of a stream that has none from bytes in memory, if they fit. See {@link append}. */
+  async create(stream: Stream, { head, from, rest, mtimeMs }: StreamParts, target: Target): Promise<void> {
+    if (rest.length + OVERHEAD_BYTES > target.room) return;
+    await this.#write(stream, { ...target, mtimeMs }, async (copy) => {
+      if (head.length > 0) await copy.write([head], 0);
+      await copy.write([rest], from);
+    });
+  }
+
+  async #write(
+    stream: Stream,
+    { disk, offset, mtimeMs }: Omit<Target, "room"> & { readonly mtimeMs: number },
+    addBytes: (copy: DiskFile) => Promise<void>,
+  ): Promise<void> {
+    const isNew = this.endOf(stream) === 0;
+    if (isNew) rmSync(this.#checksumsOf(stream), { force: true });
     try {
       const options = { create: true, noFollow: true };
       // Both files exist before the first byte, which tells an interrupted copy from one that 0.4.0 wrote.
-      await withFile(disk, { ...options, path: this.pathOf(checkpoint) }, (copy) =>
-        withFile(disk, { ...options, path: this.#checksumsOf(checkpoint) }, async (checksums) => {
-          await copyRanges(fd, copy, ranges);
-          await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
+      await withFile(disk, { ...options, path: this.pathOf(stream) }, (copy) =>
+        withFile(disk, { ...options, path: this.#checksumsOf(stream) }, async (checksums) => {
+          await addBytes(copy);
+          await copy.setMtime?.(mtimeMs);
           await copy.sync();
           await extendChecksums({ copy, checksums }, [0, HEAD_BYTES]);
           await extendChecksums({ copy, checksums }, [Math.max(0, offset - TAIL_BYTES), await copy.size()]);
@@ -158,11 +194,10 @@ export class BufferFolder {
       );
     } catch (error) {
       // Without its checksums, a part of a copy has no line that can be shipped.
-      if (end === 0) this.remove(checkpoint);
+      if (isNew) this.remove(stream);
       throw error;
     } finally {
-      file.release();
-      this.measure(checkpoint);
+      this.measure(stream);
     }
   }
 

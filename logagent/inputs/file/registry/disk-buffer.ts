@@ -7,12 +7,13 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import type { Folders } from "../../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../../files/locate.ts";
 import { statOf } from "../../../files/stat.ts";
-import { msOf } from "../../../files/times.ts";
+import { msOf, type NamedFile } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { BufferFolder } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
+import { UnfinishedEnds } from "./unfinished-ends.ts";
 
 /** Bytes are copied once they have waited this long for the sink. A healthy sink acknowledges them sooner. */
 const BUFFER_AFTER_MS = 3_000;
@@ -54,6 +55,7 @@ interface Wait {
  */
 export class DiskBuffer {
   readonly copies: BufferFolder;
+  readonly unfinished = new UnfinishedEnds();
   #bytesMax: number;
   readonly #options: Omit<DiskBufferOptions, "bytesMax">;
   readonly #waiting = new Map<OpenFile, Wait>();
@@ -125,6 +127,23 @@ export class DiskBuffer {
     if (reason === undefined) return undefined;
     const bytes = file.size - Math.max(file.checkpoint.offset, this.copies.endOf(file.checkpoint));
     return bytes > 0 ? { bytes, reason } : undefined;
+  }
+
+  /** Makes a copy of a truncated stream from its unfinished end. Undefined if that fails, so that the bytes are lost. */
+  async saveUnfinished(checkpoint: Checkpoint): Promise<NamedFile | undefined> {
+    const { checkpoints } = this.#options;
+    const parts = this.unfinished.of(checkpoint);
+    const { offset } = checkpoint;
+    if (parts === undefined || this.copies.endOf(checkpoint) > 0) return undefined;
+    await failureOf(async () => {
+      const { room } = await this.#room();
+      await checkpoints.persisted();
+      await this.copies.create(checkpoint, parts, { disk: checkpoints.disk, offset, room });
+      await this.#syncNames();
+    });
+    this.unfinished.delete(checkpoint.id);
+    this.#wake?.();
+    return this.copies.copyOf(checkpoint);
   }
 
   /** Removes the copies that are shipped, and copies the bytes that have waited for `waitMs`. Calls must not overlap. */
@@ -256,11 +275,14 @@ export class DiskBuffer {
       wait.failure = failure ?? (copies.endOf(checkpoint) < size ? whyFull : undefined);
       room -= copies.diskBytesOf(checkpoint) - diskBytes;
     }
-    if (copies.all.size === copiesBefore) return;
-    await disk.syncFolder(copies.path);
-    await disk.syncFolder(copies.checksumsPath);
-    // The folders themselves may be new.
-    if (copiesBefore === 0) await disk.syncFolder(dirname(copies.path));
+    if (copies.all.size !== copiesBefore) await this.#syncNames();
+  }
+
+  /** Makes the names of new copies durable. The folders themselves may be new too. */
+  async #syncNames(): Promise<void> {
+    const { path, checksumsPath } = this.copies;
+    for (const folder of [path, checksumsPath, dirname(path)])
+      await this.#options.checkpoints.disk.syncFolder(folder);
   }
 
   /** Only a downgrade needs the links, so a failure is ignored. */

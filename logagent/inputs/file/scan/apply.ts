@@ -227,6 +227,19 @@ function preferOwnCopies(findings: Findings, streams: Streams): void {
   }
 }
 
+/** A truncated stream that has no copy continues with the unfinished line that the agent has read. Later lines may be lost. */
+export async function applyUnfinishedEnds(findings: Findings, streams: Streams): Promise<void> {
+  const { context } = streams;
+  for (const { checkpoint, place, logPath } of findings.scanResults.values()) {
+    if (place.kind !== "gone" || checkpoint?.truncatedBy === undefined) continue;
+    if (findings.racedPaths.has(logPath) || !context.owns(checkpoint)) continue;
+    const copy = await context.deps.registry.buffer.saveUnfinished(checkpoint);
+    if (copy === undefined) continue;
+    streams.writeOff(checkpoint);
+    addResult(checkpoint, { kind: "compressed", ...copy }, findings);
+  }
+}
+
 function reportUnreadable({ candidates, scanResults }: Findings, { problems }: SourceContext): void {
   const unreadable = new Map<string, Problem>();
   const logPaths = new Set<string>();

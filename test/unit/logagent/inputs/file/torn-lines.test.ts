@@ -85,6 +85,24 @@ suite("a torn line keeps its secret", () => {
     assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", "*** paid"]);
   });
 
+  for (const restarts of [false, true])
+    test(`if the log is emptied without a copy${restarts ? ", and the task restarts" : ""}`, async () => {
+      await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+      fixture.clock.wallOffsetMs = Date.now();
+      const path = fixture.path("app.log");
+      appendFileSync(path, `${FIRST_LINE}card 41111111`);
+      let running = fixture.start({ path, ...CARDS });
+      await fixture.run(running, 2_000);
+      truncateSync(path);
+      await fixture.run(running, 20_000);
+      if (restarts) await fixture.stop(running);
+      appendFileSync(path, "11111111 paid\n");
+      if (restarts) running = fixture.start({ path, ...CARDS });
+      await fixture.run(running, 10_000);
+      await fixture.stop(running);
+      assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", restarts ? "***" : "*** paid"]);
+    });
+
   test("if its start is deleted while no agent runs, and its rest is rotated", async () => {
     await using fixture = await SourceFixture.open();
     // The scan reports the loss a moment before it opens the rotated file.
