@@ -6,7 +6,7 @@ import { O_CLOEXEC } from "./open.ts";
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
 /** `close` is that of a writer. */
-export type Cause = "open" | "write" | "close" | "close-read-only";
+export type Cause = "open" | "read" | "write" | "close" | "close-read-only";
 
 export type InotifyEvent =
   | {
@@ -48,9 +48,12 @@ export interface Inotify {
 export interface WriterInotify extends Pick<Inotify, "remove" | "read" | "listen" | "close"> {
   /** Reports each open, write and close of a file. It outlasts renames, and a deletion until the last program closes the file. */
   watchWriters(path: string): Added;
+  /** Reports the same for an open file, and its reads too. */
+  watchUsers(fd: number): Added;
 }
 
 const IN = {
+  ACCESS: 0x1,
   MODIFY: 0x2,
   CLOSE_WRITE: 0x8,
   CLOSE_NOWRITE: 0x10,
@@ -74,10 +77,12 @@ const CHANGES: ReadonlyMap<number, NameChange> = new Map([
 ]);
 const CAUSES: ReadonlyMap<number, Cause> = new Map([
   [IN.OPEN, "open"],
+  [IN.ACCESS, "read"],
   [IN.MODIFY, "write"],
   [IN.CLOSE_WRITE, "close"],
   [IN.CLOSE_NOWRITE, "close-read-only"],
 ]);
+const WRITERS = IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE | IN.CLOSE_NOWRITE;
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
 
 /** `struct inotify_event` without its name. */
@@ -111,7 +116,8 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
     watchMove: (folder, { isParent }) =>
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
-    watchWriters: (path) => add(path, IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE | IN.CLOSE_NOWRITE),
+    watchWriters: (path) => add(path, WRITERS),
+    watchUsers: (file) => add(`/proc/self/fd/${file}`, WRITERS | IN.ACCESS),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];

@@ -131,7 +131,7 @@ export class AgentLife {
   async poll(): Promise<void> {
     const isLate = this.inotify?.settings.wakes === "after the poll";
     if (!isLate) this.inotify?.wake();
-    this.#options.writerInotify?.wake();
+    for (const one of this.#parts.platform.writerInotifies) one.wake();
     await this.#tick();
     if (isLate && !this.disk.isDead && this.inotify?.wake() === true) await this.#tick();
   }
@@ -211,7 +211,7 @@ export class AgentLife {
     for (const task of supervisor.tasks) void task.stop(AT_ONCE);
     void exactlyOnce.close(AT_ONCE);
     this.inotify?.close();
-    this.#options.writerInotify?.close();
+    for (const one of this.#parts.platform.writerInotifies) one.close();
     await this.rest();
     source?.close();
     registry.close();

@@ -269,7 +269,11 @@ export abstract class Agents {
     const inotify = watched && new ModelInotify(history.world, history.revealed, watched);
     history.revealed.reader = inotify;
     life = await AgentLife.begin({
-      ...(inotify && { inotify, writerInotify: new ModelWriterInotify(history.world), isExt4: !hasImage }),
+      ...(inotify && {
+        inotify,
+        newWriterInotify: () => new ModelWriterInotify(history.world),
+        isExt4: !hasImage,
+      }),
       ...edges,
       held: this.#standby?.takeOver() ?? new HeldFiles(),
       disk: this.dataDisk.forProcess(),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { Overwrites } from "../../../logagent/inputs/file/registry/overwrites.ts";
 import { Streams } from "../../../logagent/inputs/file/task/streams.ts";
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { seedCount } from "../../support/seed-count.ts";
@@ -71,6 +72,20 @@ for (const [verb, end] of [
       });
   });
 }
+
+suite("a watched log that is overwritten within the hour", () => {
+  const before = [...shipped, poll];
+
+  test("is no loss", () =>
+    assertHolds({ inotify: {}, ops: [...before, truncate, poll, append] }, { isLossless: true }));
+
+  test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
+    const scenario = { inotify: {}, ops: [...before, append, truncate] };
+    await assertHolds(scenario);
+    t.mock.method(Overwrites.prototype, "isOverwrittenOnce", () => true);
+    assert.match(invariantOf((await simulate(scenario)).violation), /unseen bytes are shipped/);
+  });
+});
 
 suite("the idle rule", () => {
   test("does not cover a running agent that stalls for a minute", () =>

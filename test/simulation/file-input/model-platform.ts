@@ -34,7 +34,7 @@ export interface PlatformOptions {
   /** Default: ext4 if `isWide`, or else overlayfs. */
   readonly isExt4?: boolean;
   readonly inotify?: ModelInotify | undefined;
-  readonly writerInotify?: ModelWriterInotify;
+  readonly newWriterInotify?: () => ModelWriterInotify;
   readonly logger: Logger;
 }
 
@@ -49,12 +49,13 @@ export class ModelPlatform implements Platform {
   readonly failures: unknown[] = [];
   readonly watcher: Watcher | undefined;
   readonly openInotify: Platform["openInotify"];
+  readonly writerInotifies: ModelWriterInotify[] = [];
   /** By entry, in the order of their start. */
   readonly tasks = new Map<string, TailTask>();
   readonly #options: PlatformOptions;
 
   constructor(options: PlatformOptions) {
-    const { disk, clock, random, logs, isWide, isExt4 = isWide, inotify, writerInotify, logger } = options;
+    const { disk, clock, random, logs, isWide, isExt4 = isWide, inotify, newWriterInotify, logger } = options;
     this.#options = options;
     this.disk = new DyingDisk(disk);
     this.clock = {
@@ -70,7 +71,13 @@ export class ModelPlatform implements Platform {
     this.watcher =
       inotify &&
       new Watcher({ clock, logger, watchedFilesMax: WATCHED_FILES_MAX, openInotify: async () => inotify });
-    this.openInotify = writerInotify && (async () => writerInotify);
+    this.openInotify =
+      newWriterInotify &&
+      (async () => {
+        const opened = newWriterInotify();
+        this.writerInotifies.push(opened);
+        return opened;
+      });
     if (isWide) this.wideFilesMin = 1;
   }
 

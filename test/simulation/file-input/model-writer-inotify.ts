@@ -1,8 +1,9 @@
-import type { Added, InotifyEvent, WriterInotify } from "../../../logagent/files/inotify.ts";
+import type { Added, Cause, InotifyEvent, WriterInotify } from "../../../logagent/files/inotify.ts";
 import type { Inode } from "./inode.ts";
+import { real } from "./watched-fs.ts";
 import type { DiskChange, World } from "./world.ts";
 
-/** An agent's second inotify instance, for its closed rotated files. */
+/** An agent's further inotify instances: for its closed rotated files, and for logs that a job may overwrite. */
 export class ModelWriterInotify implements WriterInotify {
   readonly #world: World;
   readonly #watches = new Map<Inode, number>();
@@ -13,11 +14,18 @@ export class ModelWriterInotify implements WriterInotify {
   constructor(world: World) {
     this.#world = world;
     world.listeners.add(this.#onChange);
-    world.closeListeners.add(this.#onClose);
+    world.useListeners.add(this.#push);
   }
 
   watchWriters(path: string): Added {
-    const inode = this.#world.at(path);
+    return this.#add(this.#world.at(path));
+  }
+
+  watchUsers(fd: number): Added {
+    return this.#add(this.#world.byRealIno(real.fstatSync(fd, { bigint: true }).ino));
+  }
+
+  #add(inode: Inode | undefined): Added {
     if (inode === undefined) return "failed";
     const watch = this.#watches.get(inode) ?? ++this.#lastWatch;
     this.#watches.set(inode, watch);
@@ -40,7 +48,7 @@ export class ModelWriterInotify implements WriterInotify {
 
   close(): void {
     this.#world.listeners.delete(this.#onChange);
-    this.#world.closeListeners.delete(this.#onClose);
+    this.#world.useListeners.delete(this.#push);
   }
 
   wake(): void {
@@ -51,10 +59,8 @@ export class ModelWriterInotify implements WriterInotify {
     if (inode !== undefined && (from ?? to ?? isAttribute) === undefined) this.#push(inode, "write");
   };
 
-  readonly #onClose = (inode: Inode): void => this.#push(inode, "close");
-
-  #push(inode: Inode, cause: "write" | "close"): void {
+  readonly #push = (inode: Inode, cause: Cause): void => {
     const watch = this.#watches.get(inode);
     if (watch !== undefined) this.#queue.push({ kind: "self", watch, cause });
-  }
+  };
 }

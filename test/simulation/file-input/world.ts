@@ -46,8 +46,8 @@ export interface DiskChange {
 export class World {
   readonly contents: Content[] = [];
   readonly listeners = new Set<(change: DiskChange) => void>();
-  /** Called when a writer closes its file. */
-  readonly closeListeners = new Set<(inode: Inode) => void>();
+  /** Called when a writer closes its file, and around a truncation. A log's program has opened it long ago. */
+  readonly useListeners = new Set<(inode: Inode, cause: "open" | "close") => void>();
   readonly folder: string;
   /** The paths that programs log to. */
   readonly logs: readonly string[];
@@ -252,7 +252,9 @@ export class World {
     const fd = real.openSync(path, constants.O_WRONLY);
     real.ftruncateSync(fd, length);
     real.closeSync(fd);
+    for (const listener of this.useListeners) listener(inode, "open");
     this.#notify({ inode });
+    for (const listener of this.useListeners) listener(inode, "close");
     const content = this.#newContent(inode, old.log);
     if (length > 0) inherit(content, { kind: "shortened", content: old, length });
     inode.mtimeNs = this.#nowNs();
@@ -334,7 +336,7 @@ export class World {
     if (inode.writerFd === undefined) return;
     real.closeSync(inode.writerFd);
     inode.writerFd = undefined;
-    for (const listener of this.closeListeners) listener(inode);
+    for (const listener of this.useListeners) listener(inode, "close");
     this.forgetGone();
   }
 

@@ -98,7 +98,8 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   const isOverwrite = nextUsage === "overwritten";
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
   const wasIdle = usage === "in use" && isIdle(before, context.deps.clock.wallMs());
-  const wasQuiet = wasIdle || wasAtRest(file);
+  const isJob = isOverwrittenByJob(file, context);
+  const wasQuiet = wasIdle || isJob || wasAtRest(file);
   const hasLeftPath = isRotated(file);
   if (wasIdle) streams.dispatch(before, { kind: "ended", isCyclic: true });
   const successor = createSuccessor(before, { fd: file.fd, identity: before }, context);
@@ -121,6 +122,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   file.usage = nextUsage;
   streams.switchTo(file, successor);
   truncate(before, { reason, isComplete, mayBeCopied, successor }, streams);
+  if (isJob) streams.dispatch(successor, { kind: "predecessorTruncated" });
   if (mayBeCopied) streams.awaitSearch(file.stream, { waits: true });
 }
 
@@ -281,6 +283,13 @@ function isShredded(file: OpenFile): boolean {
   if (!isNoise(file.fd)) return false;
   const { path } = file;
   return path === undefined || isRotated(file) || unambiguousActivePaths(path).length > 0;
+}
+
+/** Whether inotify shows that nothing was written between the last poll and a truncation. */
+function isOverwrittenByJob(file: OpenFile, { deps }: SourceContext): boolean {
+  return (
+    deps.registry.overwrites.isOverwrittenOnce(file) && deps.scans.mounts.showsChangesIn(file.path ?? "")
+  );
 }
 
 /** Whether the last poll saw all that the file had before it changed. */

@@ -13,6 +13,7 @@ import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
+import { isIdle } from "../stream/idle-rule.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
@@ -206,6 +207,7 @@ export class Tailer {
       else if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
       if (!file.stream.isOpen) return;
       if (file.hasUnread || file.stream.shipment !== undefined) return;
+      if (file.showsChanges) this.#watchForOverwrite(file);
       this.#leaveToSweeps(file, nowMs);
     }
   }
@@ -248,6 +250,7 @@ export class Tailer {
       this.#context.deps.registry.polled(file);
       const hasWaited = poll.sizeBefore > file.cursor.readTo || !file.cursor.acks.isSettled;
       checkContent(file, poll, streams);
+      if (poll.touched) this.#context.deps.registry.overwrites.unwatch(file);
       if (hasWaited) noteBacklog(file, streams);
     } catch (error) {
       // A bug says nothing about the file, so it changes no checkpoint.
@@ -352,6 +355,14 @@ export class Tailer {
     // A deleted file stays open for late writes, so another poll would have nothing to do.
     for (const other of this.#streams.filesAt(stream.logPath))
       if (other !== file || !file.isDeleted) other.pollAt(0);
+  }
+
+  /** The idle rule covers the logs that are seldom written. */
+  #watchForOverwrite(file: OpenFile): void {
+    const { pacing, deps } = this.#context;
+    const { overwrites } = deps.registry;
+    if (pacing.isPlainLog(file) && !isIdle(file.checkpoint, deps.clock.wallMs())) overwrites.watch(file);
+    else overwrites.unwatch(file);
   }
 
   /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */

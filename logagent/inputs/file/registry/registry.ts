@@ -19,6 +19,7 @@ import { DescriptorLimit } from "./descriptor-limit.ts";
 import { DiskBuffer, type DiskBufferOptions } from "./disk-buffer.ts";
 import { LateWrites, type LateWritesDeps } from "./late-writes.ts";
 import type { Eviction, OpenFile } from "./open-file.ts";
+import { Overwrites } from "./overwrites.ts";
 
 /** A deleted file stays open this long after its task has ended, for the next task to take over. */
 export const ORPHAN_WAIT_MS = 60_000;
@@ -51,6 +52,7 @@ export class FileRegistry {
   readonly deleted: DeletedFiles;
   readonly buffer: DiskBuffer;
   readonly lateWrites: LateWrites;
+  readonly overwrites: Overwrites;
   /** When the agent started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   readonly #options: FileRegistryOptions;
@@ -70,6 +72,7 @@ export class FileRegistry {
     this.deleted = new DeletedFiles({ bytesMax: options.deletedBytesMax, logger: options.logger });
     this.buffer = new DiskBuffer({ ...options, ...options.buffer });
     this.lateWrites = new LateWrites(options);
+    this.overwrites = new Overwrites(options);
   }
 
   add(file: OpenFile, task: object): void {
@@ -88,6 +91,7 @@ export class FileRegistry {
     this.descriptors.delete(file);
     this.deleted.forget(file);
     this.evicted.delete(file);
+    this.overwrites.unwatch(file);
   }
 
   /** The open files that are not copies, including the orphans. */
@@ -217,6 +221,7 @@ export class FileRegistry {
     this.close();
     await this.lateWrites.settled();
     await this.lateWrites.rotated.close();
+    await this.overwrites.close();
   }
 
   /** Closes the orphans. The next run reports the losses of those that an entry owns, because it may find a copy. */

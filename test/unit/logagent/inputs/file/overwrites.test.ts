@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  closeSync,
+  ftruncateSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { release } from "node:os";
+import { suite, test } from "node:test";
+import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import { SourceFixture } from "../../../../support/source-fixture.ts";
+
+const [major = 0, minor = 0] = release().split(".").map(Number);
+const opensBeforeTruncating = major > 6 || (major === 6 && minor >= 5);
+
+/** The loss records after `change` has run between two polls. `fd` is that of a program that keeps the log open. */
+async function lossesAfter(change: (path: string, fd: number) => void) {
+  await using fixture = await SourceFixture.open({ openInotify });
+  fixture.clock.wallMs = Date.now;
+  const path = fixture.path("app.log");
+  const fd = openSync(path, "a");
+  writeSync(fd, "the first run\n");
+  const running = fixture.start({ path });
+  await fixture.run(running, 5_000);
+  // The kernel's instance opens in real time.
+  await openInotify().then((inotify) => inotify.close());
+  await fixture.run(running, 2_000);
+  change(path, fd);
+  await fixture.run(running, 20_000);
+  await fixture.stop(running);
+  await fixture.registry.shutDown();
+  closeSync(fd);
+  assert.deepEqual(fixture.sink.lines(), ["the first run", "next"]);
+  return fixture.checkpoints.newestLosses.map(({ to }) => to);
+}
+
+const job = (path: string) => writeFileSync(path, "next\n");
+
+suite("a job that overwrites a shipped log is no loss, if the kernel shows that", () => {
+  const cases = {
+    "if it is alone": job,
+    "if others read the log before and after": (path: string) => {
+      readFileSync(path);
+      job(path);
+      readFileSync(path);
+    },
+    "if it is still running": (path: string) => writeSync(openSync(path, "w"), "next\n"),
+  };
+  for (const [name, change] of Object.entries(cases))
+    test(name, async () =>
+      assert.deepEqual(await lossesAfter(change), opensBeforeTruncating ? [] : ["unknown"]),
+    );
+});
+
+suite("an overwrite is a possible loss", () => {
+  const cases = {
+    "after an unread line of a script": (path: string) => {
+      appendFileSync(path, "unread\n");
+      job(path);
+    },
+    "after an unread line of the log's program": (path: string, fd: number) => {
+      writeSync(fd, "unread\n");
+      job(path);
+    },
+    "after an unread run": (path: string) => {
+      writeFileSync(path, "unread\n");
+      job(path);
+    },
+    "after an unread run that is still running": (path: string) => {
+      writeSync(openSync(path, "w"), "unread\n");
+      job(path);
+    },
+    "if the log's program does it": (_: string, fd: number) => {
+      writeSync(fd, "unread\n");
+      ftruncateSync(fd);
+      writeSync(fd, "next\n");
+    },
+    "if a line is written while copytruncate has the log open": (path: string, fd: number) => {
+      const tool = openSync(path, "r+");
+      readFileSync(tool);
+      writeSync(fd, "unread\n");
+      ftruncateSync(tool);
+      writeSync(fd, "next\n");
+      closeSync(tool);
+    },
+  };
+  for (const [name, change] of Object.entries(cases))
+    test(name, async () => assert.deepEqual(await lossesAfter(change), ["unknown"]));
+});
