@@ -63,6 +63,14 @@ suite("the file input", () => {
             assert.equal(outcome.certainLosses, 0, outcome.transcript.join("\n"));
           }
         });
+
+    test("or reports it, and the unread lines after it, wherever a crash interrupts that", async () => {
+      for (let afterDiskCalls = 0; afterDiskCalls < 40; afterDiskCalls += 1)
+        await assertHolds({
+          delivery: "at-least-once",
+          ops: [append, unfinished, poll, ackAll, poll, append, truncate, { op: "crash", afterDiskCalls }],
+        });
+    });
   });
 
   test("ships the unfinished last line of a file in the disk buffer before the next file", () =>

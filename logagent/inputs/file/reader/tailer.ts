@@ -418,7 +418,8 @@ export class Tailer {
       return;
     }
     // The loss record left out the chunk in memory. Its unfinished line is lost too.
-    if (stream.location === "done") this.#streams.loseUnsaved(checkpoint);
+    if (stream.location === "done")
+      this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: stream.sentTo });
     file.pollAt(0);
   }
 

@@ -1,3 +1,4 @@
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 // Turns what a scan and its search have found into events.
 
 import { TimeSlice } from "../../../../base/async/slice.ts";
@@ -227,16 +228,17 @@ function preferOwnCopies(findings: Findings, streams: Streams): void {
   }
 }
 
-/** A truncated stream that has no copy continues with the unfinished line that the agent has read. Later lines may be lost. */
-export async function applyUnfinishedEnds(findings: Findings, streams: Streams): Promise<void> {
-  const { context } = streams;
+/** A truncated stream that has no copy continues with the unfinished line that the agent has read. Rejects with the signal's reason. */
+export async function applyUnfinishedEnds(
+  findings: Findings,
+  context: SourceContext,
+  options: Abortable,
+): Promise<void> {
   for (const { checkpoint, place, logPath } of findings.scanResults.values()) {
     if (place.kind !== "gone" || checkpoint?.truncatedBy === undefined) continue;
     if (findings.racedPaths.has(logPath) || !context.owns(checkpoint)) continue;
-    const copy = await context.deps.registry.buffer.saveUnfinished(checkpoint);
-    if (copy === undefined) continue;
-    streams.writeOff(checkpoint);
-    addResult(checkpoint, { kind: "compressed", ...copy }, findings);
+    const copy = await untilAborted(context.deps.registry.buffer.saveUnfinished(checkpoint), options);
+    if (copy !== undefined) addResult(checkpoint, { kind: "compressed", ...copy }, findings);
   }
 }
 

@@ -360,7 +360,7 @@ export class ScanPlanner {
     if (archives !== undefined)
       findings.candidates = findings.candidates.filter((one) => archives.leavesToSearch(one));
     applyCandidates(findings, this.#streams);
-    await applyUnfinishedEnds(findings, this.#streams);
+    await applyUnfinishedEnds(findings, this.#context, options);
     await archives?.apply(findings, options);
     if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);

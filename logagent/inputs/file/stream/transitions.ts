@@ -12,7 +12,7 @@
 //   truncated             any                   missing    none yet; the file's new content is a new stream
 //   copyFound             missing               rotated    bytes seen after the end of the copy
 //   archiveFound          missing               archived   bytes seen after the end of the archive
-//   bufferOpened          unlinked, archived    archived   bytes seen after the end of the copy in the disk buffer
+//   bufferOpened          any without a name    archived   bytes seen after the end of the copy; of unknown size after a truncation
 //   bufferDamaged         archived              the same   the damaged lines
 //   searchEnded           missing               done       the rest; none if the idle rule holds
 //   archiveUnreadable     archived              done       the rest
@@ -153,7 +153,7 @@ export type StreamEvent =
       readonly file?: OpenedAs;
     }
   | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
-  /** The stream's file is deleted, and it continues in the disk buffer. `reason` applies if that copy is incomplete. */
+  /** The stream's file is deleted or truncated, and it continues in the disk buffer. `reason` applies if that copy is incomplete. */
   | { readonly kind: "bufferOpened"; readonly end: CopyEnd; readonly reason: LossReason }
   /** The stream's copy in the disk buffer has damaged lines. `unknown`: it has zeros, where the stream may have had lines. */
   | ({ readonly kind: "bufferDamaged" } & Pick<Loss, "from" | "to">)
@@ -431,6 +431,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "bufferOpened":
       endAt(next, event.end, event.reason);
+      if (changes.truncatedBy !== undefined && changes.writes === "expected")
+        lose(next, { from: changes.seen, to: "unknown", reason: changes.truncatedBy });
       endAsDeleted(changes, before);
       next.location = "archived";
       return;

@@ -200,14 +200,7 @@ export class Streams {
       metadata?.selectionOf?.(checkpoint.path, { mayWait: false }) === "excluded";
     const wasIdle =
       (owesNoMore && Math.max(seen, doubted) <= offset) || isIdle(checkpoint, deps.clock.wallMs());
-    this.loseUnsaved(checkpoint, { wasIdle });
-  }
-
-  /** Reports the bytes of a stream without a file that are neither sent nor in the disk buffer. */
-  loseUnsaved(checkpoint: Checkpoint, { wasIdle = false } = {}): void {
-    const copy = this.context.deps.registry.buffer.copies.copyOf(checkpoint);
-    const sentTo = Math.max(this.sentTo(checkpoint), Number(copy?.stats.size ?? 0));
-    this.dispatch(checkpoint, { kind: "searchEnded", sentTo, wasIdle });
+    this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
   /** Keeps the number of the first inotify event of a stream's file, which orders it among the missed files. */
@@ -466,7 +459,8 @@ export class Streams {
     if (shipment !== undefined || cursor?.acks.isSettled !== true) return;
     this.#endFlight(stream);
     // The checkpoint of a truncated stream without a copy was kept only for these acknowledgments.
-    if (location === "done" && checkpoint?.truncatedBy !== undefined) this.loseUnsaved(checkpoint);
+    if (location === "done" && checkpoint?.truncatedBy !== undefined)
+      this.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
   }
 
   #endFlight(stream: Stream): void {
