@@ -177,10 +177,9 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
       edits.push({ start: unmasked, end: stop, replacement: rule.replace(span, unmasked, stop) });
     if (isPastLimit) break;
     if (start === stop && mayOverlap) at = from + 1;
-    // The label's last byte may be the boundary that the next label starts with.
-    else if (start === stop && kind === "label") at = to - 1;
-    // A value without quotes may end with the next label, whose own value goes on: `password=a,token="b c"`.
-    else if (kind === "label" && start === to) at = Math.max(to, stop - PAIR_NAME_BYTES_MAX);
+    // What seems to be a value may end with the next label, whose own value goes on: `password=a,token="b c"`.
+    // This label's last byte may be the boundary that the next label starts with.
+    else if (kind === "label") at = Math.max(to - 1, stop - PAIR_NAME_BYTES_MAX);
     // What seems to be a value may be the name of the next pair.
     else if (kind === "pair" && stop - start <= PAIR_NAME_BYTES_MAX) at = to;
     else if (from < to) at = Math.max(to, stop);
