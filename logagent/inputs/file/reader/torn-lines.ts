@@ -111,11 +111,13 @@ export class TornLines {
     const { context, series } = this.#streams;
     const earlier = [...context.deps.checkpoints.ofPath(stream.logPath)].filter((one) => one !== checkpoint);
     const before = series.before(file);
-    // A log of a series may be rotated too, or reuse last week's name. The file that was written last is the one to continue.
+    // A log of a series may be rotated too. A dated log then continues its own file, whatever the previous date's file gets later.
+    // Other names are reused, so the file that was written last is the one to continue.
+    const isDated = datedSeriesOf(stream.logPath) !== undefined;
     const followsSeries =
       before !== undefined &&
       this.#mayContinue(before) &&
-      earlier.every(({ seen, writtenAtMs = 0 }) => seen === 0 || writtenAtMs < before.mtimeMs);
+      earlier.every(({ seen, writtenAtMs = 0 }) => seen === 0 || (!isDated && writtenAtMs < before.mtimeMs));
     const end = followsSeries ? endOfOpenFile(before, pipeline) : this.#latestEnds.get(stream.path);
     // An older file that lacks a descriptor doesn't hold up this one for long.
     const isLatest = end !== undefined && !stream.path.hasOlder(stream, ({ state }) => state === "queued");

@@ -120,6 +120,18 @@ suite("a secret that continues in a dated log's next file is masked", () => {
     const steps = [{ [FIRST]: "x\n" }, { [SECOND]: start }, rotate, { [SECOND]: rest }];
     assert.deepEqual(await linesOf(steps, CARDS), [...masked, "x"]);
   });
+
+  test("if that file has the same date, and the previous day's file has got a late line", async () => {
+    const rotate: Step = (path) => renameSync(path(SECOND), path(`${SECOND}.1`));
+    const steps = [
+      { [FIRST]: "x\n" },
+      { [SECOND]: start },
+      { [FIRST]: "late\n" },
+      rotate,
+      { [SECOND]: rest },
+    ];
+    assert.deepEqual(await linesOf(steps, CARDS), [...masked, "late", "x"]);
+  });
 });
 
 test("a worker's log that is named by its start time may still be written after the next worker's has begun", async () => {
