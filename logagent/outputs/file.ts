@@ -28,7 +28,7 @@ interface OpenFile {
  */
 export class FileDestination implements Destination {
   readonly lineOverheadBytes = newlineBytes;
-  readonly #buffers = lineBuffers();
+  readonly buffers = lineBuffers();
   readonly #folder: string;
   readonly #disk: SharedDisk;
   readonly #files = new Map<string, SharedPromise<OpenFile>>();
@@ -53,11 +53,7 @@ export class FileDestination implements Destination {
   }
 
   newBatch({ batchBytesMax }: TopicInfo): Batch {
-    return new LineBatch(batchBytesMax, this.#buffers);
-  }
-
-  limitSpares(bytes: number): void {
-    this.#buffers.limitSpares(bytes);
+    return new LineBatch(batchBytesMax, this.buffers);
   }
 
   async send(target: SendTarget, batch: Batch): Promise<void> {

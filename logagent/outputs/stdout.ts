@@ -16,7 +16,7 @@ const BATCH_BYTES_MAX = 64 * 1024;
  */
 export class StreamDestination implements Destination {
   readonly lineOverheadBytes = newlineBytes;
-  readonly #buffers = lineBuffers();
+  readonly buffers = lineBuffers();
   readonly #stream: Writable;
   #failed: Error | undefined;
   #onGone: ((error: DeliveryError) => void) | undefined;
@@ -38,11 +38,7 @@ export class StreamDestination implements Destination {
   }
 
   newBatch({ batchBytesMax }: TopicInfo): Batch {
-    return new LineBatch(batchBytesMax, this.#buffers);
-  }
-
-  limitSpares(bytes: number): void {
-    this.#buffers.limitSpares(bytes);
+    return new LineBatch(batchBytesMax, this.buffers);
   }
 
   async send(_target: SendTarget, batch: Batch): Promise<void> {

@@ -205,7 +205,7 @@ export class BatchedSink implements Sink {
   #shareSpares(): void {
     if (this.#spareBytes === undefined) return;
     const bytes = Math.floor(this.#spareBytes / (1 + this.#siblings.size));
-    for (const pool of [this.#destination, ...this.#siblings]) pool.limitSpares?.(bytes);
+    for (const pool of [this.#destination.buffers, ...this.#siblings]) pool?.limitSpares(bytes);
   }
 
   #newQueues(name: string): TopicQueues {

@@ -12,8 +12,8 @@ export interface Destination {
   /** Fetches a topic's metadata and opens what writing needs. After a DeliveryError it is retried with backoff. */
   describe(topic: string, options: { readonly signal: AbortSignal }): Promise<TopicInfo>;
   newBatch(topic: TopicInfo, compression?: Delivery["compression"]): Batch;
-  /** Caps the memory of pooled batch buffers. */
-  limitSpares?(bytes: number): void;
+  /** The pool of its batches' buffers, whose memory the sink caps. */
+  readonly buffers?: { limitSpares(bytes: number): void };
   /** Upper bound on the memory that framing and headers add to each line of this delivery. */
   lineOverheadBytes(delivery: Delivery): number;
   /**

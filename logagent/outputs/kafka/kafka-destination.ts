@@ -39,9 +39,9 @@ const COMPRESSION_KEPT_MS = 3_600_000;
 /** The native Kafka producer. */
 export class KafkaDestination implements Destination {
   readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdAndEpoch>;
+  readonly buffers = new RecordBuffers();
   readonly #options: KafkaOptions;
   readonly #deps: QueueDeps;
-  readonly #buffers = new RecordBuffers();
   readonly #templates = new HeaderTemplates();
   readonly #timestamps: Timestamps;
   readonly #configs = new Map<string, { readonly config: TopicConfig; readonly readAtMs: number }>();
@@ -78,17 +78,13 @@ export class KafkaDestination implements Destination {
     return topicInfo(topic, await this.#metadata(topic), await this.#config(topic));
   }
 
-  limitSpares(bytes: number): void {
-    this.#buffers.limitSpares(bytes);
-  }
-
   newBatch({ name, batchBytesMax }: TopicInfo, wanted: Compression = this.#options.compression): KafkaBatch {
     const compression = this.#compressionOf(name, wanted);
     return newKafkaBatch(
       { compression, level: levelOf(this.#options, compression), templates: this.#templates },
       {
         recordsBytesMax: Math.min(batchBytesMax - BATCH_HEADER_BYTES, this.#cluster.recordsBytesMax),
-        buffers: this.#buffers,
+        buffers: this.buffers,
       },
     );
   }

@@ -24,7 +24,7 @@ export function openTransactions(
   );
   const { budget, leave } = host.shareMemory({
     inFlightBytes: () => sink.inFlightBytes,
-    limitSpares: (spareBytes) => destination.limitSpares(spareBytes),
+    limitSpares: (spareBytes) => destination.buffers.limitSpares(spareBytes),
   });
   const sink: TransactionSink = new TransactionSink({
     identity,

@@ -216,7 +216,7 @@ describe("BatchedSink.shareMemory()", () => {
     const destination = {
       ...fixture.broker.connect(),
       send: async () => undefined,
-      limitSpares: limit("host"),
+      buffers: { limitSpares: limit("host") },
     };
     const host = new BatchedSink({ destination, deps: fixture.deps });
     host.limitInFlight(8_000);
