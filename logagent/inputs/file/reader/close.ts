@@ -118,10 +118,10 @@ export function moveToBuffer(file: OpenFile, streams: Streams): "moved" | "no co
 }
 
 /**
- * When the unfinished last line of an active file counts as complete, in monotonic milliseconds. A program that has moved on to the
- * next file of a series has rotated this one. But the runs of a job may overlap, so the file must be idle too.
+ * Sets `endedAtSize` if the program has moved on to the next file of a series, which rotates this active one. Returns when its unfinished
+ * last line counts as complete, in monotonic milliseconds. The runs of a job may overlap, so the file must be idle too.
  */
-export function finalFlushAtMs(file: OpenFile, { series, context }: Streams): number {
+export function updateFinalFlushAtMs(file: OpenFile, { series, context }: Streams): number {
   const { clock } = context.deps;
   const { stream, size, grownAtMs, mtimeMs } = file;
   const nowMs = clock.monotonicMs();
@@ -140,7 +140,7 @@ function noteStamp(file: OpenFile, stamp: FileStamp, streams: Streams): void {
     const timeouts = timeoutsOfFile(streams.context.settings.rulesOf(checkpoint), checkpoint.path);
     flushAtMs = grownAtMs + nextFlushMs(timeouts, file.flushed);
     if (timeouts.partialLineTimeoutMs === undefined && !file.flushed.final)
-      flushAtMs = Math.min(flushAtMs, finalFlushAtMs(file, streams));
+      flushAtMs = Math.min(flushAtMs, updateFinalFlushAtMs(file, streams));
   }
   stream.lastClose = { stamp, grownAtMs, flushAtMs };
 }

@@ -27,8 +27,8 @@ import {
   closeFile,
   discardFile,
   evict,
-  finalFlushAtMs,
   moveToBuffer,
+  updateFinalFlushAtMs,
   yieldDescriptor,
 } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
@@ -331,7 +331,7 @@ export class Tailer {
     if (size === cursor.offset) return undefined;
     if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
     const timeouts = timeoutsOfFile(this.#context.settings.rulesOf(checkpoint), checkpoint.path);
-    if (timeouts.partialLineTimeoutMs === undefined && nowMs >= finalFlushAtMs(file, this.#streams))
+    if (timeouts.partialLineTimeoutMs === undefined && nowMs >= updateFinalFlushAtMs(file, this.#streams))
       return flushed.final ? undefined : STOP_FLUSH;
     const flush = flushDue(timeouts, nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
