@@ -78,7 +78,7 @@ function leftOut({ tasks, backlogs }: EndOfRun, missing: readonly LedgerItem[]):
   const counts = {
     filteredLines: tasks.reduce((sum, task) => sum + task.linesDropped, 0),
     sampledLines: tasks.reduce((sum, task) => sum + task.linesSampled, 0),
-    owedBytes: bytesOf(backlogs),
+    owedBytes: totalBytes(backlogs),
     skippedBytes: totalBytes(ofFate("skipped")),
     rejectedBytes: totalBytes(ofFate("rejected")),
     deselectedBytes: totalBytes(ofFate("deselected")),
@@ -103,11 +103,6 @@ function whyIncomplete({ goal, config, tasks, backlogs, checkpointFailure }: End
     ...backlogs.map((backlog) => backlogFailure(backlog, tasks)),
     checkpointFailure && `cannot write the checkpoints, so the next run repeats lines: ${checkpointFailure}`,
   ].filter((failure) => failure !== undefined);
-}
-
-/** The bytes that are known to remain. */
-export function bytesOf(backlogs: readonly EntryBacklog[]): number {
-  return backlogs.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
 }
 
 /** `--once` also waits while it runs the last good config, because the store may have more entries. */

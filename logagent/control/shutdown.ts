@@ -4,7 +4,8 @@ import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import { addCounts } from "../inputs/task.ts";
 import type { SinkRuntimes } from "../runtime/sink-runtimes.ts";
-import { awaitsConfig, bytesOf, outcomeOf, type RunLedger, type RunOutcome } from "./run-outcome.ts";
+import { totalBytes } from "../state/losses/ledger-item.ts";
+import { awaitsConfig, outcomeOf, type RunLedger, type RunOutcome } from "./run-outcome.ts";
 import type { AgentView } from "./status/agent-view.ts";
 
 /** The pause between two checks of the backlog. With many files it is longer: this many times the duration of a check. */
@@ -49,7 +50,7 @@ export class Shutdown {
     let last = { bytesLeft: 0, atMs: clock.monotonicMs() };
     await this.#pursue({ kind: "once", untilMs: Number.POSITIVE_INFINITY }, signal, (backlogs) => {
       const nowMs = clock.monotonicMs();
-      const bytesLeft = bytesOf(backlogs);
+      const bytesLeft = totalBytes(backlogs);
       onProgress?.({ bytesAcked: this.#counts.bytesAcked, bytesLeft });
       if (bytesLeft !== last.bytesLeft) last = { bytesLeft, atMs: nowMs };
       const stalledMs = nowMs - last.atMs;
@@ -98,7 +99,7 @@ export class Shutdown {
     }
     const behind = backlogs.filter(({ bytes }) => bytes !== 0);
     if (behind[0] !== undefined) {
-      const fields = { bytes: bytesOf(behind), entries: behind.length, first: behind[0].path };
+      const fields = { bytes: totalBytes(behind), entries: behind.length, first: behind[0].path };
       const areHealthy = behind.every(({ bytes, errors }) => bytes !== undefined && errors.length === 0);
       if (areHealthy && this.#hasCaughtUp && this.#goal?.kind === "restart")
         log.info(fields, "the lines that were written during the stop are left to the next run");

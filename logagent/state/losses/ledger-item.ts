@@ -103,7 +103,8 @@ export function merged(items: readonly LedgerItem[]): LedgerItem {
   };
 }
 
-export function totalBytes(parts: readonly Pick<LedgerItem, "bytes">[]): number {
+/** A part whose size is unknown counts as 0. */
+export function totalBytes(parts: readonly { readonly bytes?: number | undefined }[]): number {
   return parts.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
 }
 
