@@ -56,7 +56,7 @@ const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
-/** `app.log.2` or `app.2.log` was probably renamed more than once. */
+/** `app.log.2`, `app.2.log` or `previous.log.1` was probably renamed more than once. */
 const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
 const COUNTER = /\.\d\d?$/;
 
@@ -312,6 +312,7 @@ export class MissedFiles {
       wasRenamed(stats) ||
       isCompressedName(path) ||
       target !== undefined ||
+      hasVacatedName(file, history) ||
       (!isNamingKnown && hasGeneratedName(file, history));
     // Another program may have started its own log just now.
     if (!isMoved && (stats.size === 0n || extname(path) === extname(history.path))) return false;
@@ -323,7 +324,9 @@ export class MissedFiles {
     const hasUsableTimes =
       last.birthtimeNs !== 0n && !isFuture(lastAtPathMs(last), context.deps.clock.wallMs());
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;
-    const { fromMs, toMs } = isMoved ? intervalOfFile(file) : between(stats.birthtimeNs, stats.ctimeNs);
+    const { fromMs, toMs } = isMoved
+      ? intervalOfFile(file, history.path)
+      : between(stats.birthtimeNs, stats.ctimeNs);
     // Nothing shows that the log existed before its first known file.
     const precedesLog = !wasAtPath(last) && stats.birthtimeNs < last.birthtimeNs;
     if (precedesLog && !isNamedAlike(file, history)) return false;
@@ -347,7 +350,7 @@ export class MissedFiles {
       const file = fileOfPlace(place);
       // If it was deleted without a rotation, its ctime is when it left the path.
       const wasRemoved = place?.kind === "open" && wasDeletedAt(place.fd, path);
-      if (file !== undefined) return intervalOfFile(wasRemoved ? { ...file, path } : file);
+      if (file !== undefined) return intervalOfFile(wasRemoved ? { ...file, path } : file, path);
       return { fromMs: msOf(checkpoint.birthtimeNs), toMs: lastAtPathMs(checkpoint) };
     });
     const unseen = [
@@ -356,7 +359,7 @@ export class MissedFiles {
     ];
     // A copy was never at the path.
     for (const file of unseen)
-      if (wasRenamed(file.stats) || isArchive(file)) intervals.push(intervalOfFile(file));
+      if (wasRenamed(file.stats) || isArchive(file)) intervals.push(intervalOfFile(file, path));
     if (active !== undefined)
       intervals.push({ fromMs: msOf(active.place.stats.birthtimeNs), toMs: Number.POSITIVE_INFINITY });
     return intervals;
@@ -387,6 +390,7 @@ export class MissedFiles {
   async #isOwnLog(file: NamedFile, history: History): Promise<boolean> {
     const { path, stats } = file;
     if (history.target !== undefined || wasRenamed(stats) || isCompressedName(path)) return false;
+    if (hasVacatedName(file, history)) return false;
     const rotated = (await this.#search.view.names(dirname(path))).byLog.get(basename(path)) ?? [];
     return rotated.some(({ name }) => name.isAppended && name.suffix !== "") && !isNamedAlike(file, history);
   }
@@ -510,13 +514,14 @@ function fileOfPlace(place: PlaceOrFd | undefined): NamedFile | undefined {
   return stats && { path: uncompressedPath(pathOfPlace(place) ?? ""), stats };
 }
 
-function intervalOfFile(file: NamedFile): Interval {
+function intervalOfFile(file: NamedFile, log: string): Interval {
   const { path, stats } = file;
   // An archive is created after the rotation, and usually keeps the mtime of the original.
   if (isArchive(file)) return between(lastWriteNs(stats), lastWriteNs(stats));
   // A late write overwrites the time of the rotation. So does a deletion, or a rename from `.1` to `.2`.
   if (!wasRenamed(stats)) return between(stats.birthtimeNs, stats.birthtimeNs);
-  return between(stats.birthtimeNs, path === "" || SHIFTED.test(path) ? stats.mtimeNs : stats.ctimeNs);
+  const isShifted = SHIFTED.test(path) || (COUNTER.test(path) && !isNamedAfter(path, { log }));
+  return between(stats.birthtimeNs, path === "" || isShifted ? stats.mtimeNs : stats.ctimeNs);
 }
 
 function between(fromNs: bigint, toNs: bigint): Interval {
@@ -539,6 +544,11 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
     hasStem(path, logPath) ||
     (target !== undefined && changingPartOf(path).template === changingPartOf(target).template)
   );
+}
+
+/** Whether a file of the log has made way for it, as `previous.log.1` does for `previous.log`. */
+function hasVacatedName({ path }: NamedFile, { paths }: History): boolean {
+  return paths.includes(`${path}.1`);
 }
 
 /** Whether it has the extension of another kind of file than the log: `report-20270101.csv` or `report.err` beside `report.log`. */

@@ -203,6 +203,22 @@ suite("a program's other output is not taken for a missed log", () => {
     await scenario.assertShipped({ lossRecords: 1 });
   });
 
+  for (const isWrittenLate of [false, true])
+    test(`but a log that is rotated to previous.log is reported${isWrittenLate ? ", also after a late write" : ""}`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.write("app.log");
+      await scenario.start("app.log");
+      await scenario.whileDown(async () => {
+        await scenario.move("app.log", "previous.log");
+        await scenario.writeForeign("app.log");
+        await scenario.move("previous.log", "previous.log.1");
+        await scenario.move("app.log", "previous.log");
+        if (isWrittenLate) await scenario.writeForeign("previous.log");
+        await scenario.write("app.log");
+      });
+      await scenario.assertShipped({ lossRecords: 1 });
+    });
+
   test("but a log that a person has renamed to such a name is reported", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
