@@ -68,7 +68,17 @@ suite("the file input", () => {
       for (let afterDiskCalls = 0; afterDiskCalls < 40; afterDiskCalls += 1)
         await assertHolds({
           delivery: "at-least-once",
-          ops: [append, unfinished, poll, ackAll, poll, append, truncate, { op: "crash", afterDiskCalls }],
+          ops: [
+            append,
+            unfinished,
+            poll,
+            ackAll,
+            poll,
+            append,
+            truncate,
+            poll,
+            { op: "crash", afterDiskCalls },
+          ],
         });
     });
   });
