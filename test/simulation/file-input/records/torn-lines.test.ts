@@ -12,6 +12,7 @@ import {
   shipped,
   start,
   stop,
+  truncate,
 } from "../scenario-test.ts";
 import { report, shrink } from "../shrink.ts";
 import { simulate } from "../simulation.ts";
@@ -33,6 +34,7 @@ const TORN: Record<string, readonly Operation[]> = {
   "before the agent has read its start": [...shipped, begin, copytruncate, end],
   "after the agent has read its start": [...shipped, begin, poll, copytruncate, poll, end],
   "while no agent runs": [...shipped, stop, begin, copytruncate, end],
+  "by a truncation without a copy": [...shipped, begin, poll, truncate, poll, end],
   "by a rename": [...shipped, begin, rotate, end],
   "by a rename, if the next file is still empty": [
     ...shipped,
@@ -60,11 +62,9 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       test(`${name} loses only its secret`, async () =>
         assert.deepEqual(await halvesOf({ ...settings, ops }), ["head 0; ***", "*** tail 0;"]));
 
-    test("is masked whole if the truncation leaves no copy, even while no agent runs", async () => {
-      for (const before of [[], [stop]]) {
-        const ops = [...shipped, begin, poll, ...before, { op: "truncate" } as const, poll, end];
-        assert.deepEqual(await halvesOf({ ...settings, ops }), ["***"]);
-      }
+    test("is masked whole if the truncation leaves no copy, while no agent runs", async () => {
+      const ops = [...shipped, begin, poll, stop, truncate, poll, end];
+      assert.deepEqual(await halvesOf({ ...settings, ops }), ["***"]);
     });
 
     test("is masked whole if the file with its start is deleted while no agent runs", async () => {
