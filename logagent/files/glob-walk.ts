@@ -376,9 +376,10 @@ class Walk {
       this.#lastListing = undefined;
       this.#signal.throwIfAborted();
       const code = errorCode(error);
-      if (code !== "ENOENT" && code !== "ENOTDIR") {
+      // `mkfs` makes this directory for root alone, and no program logs to it.
+      const isReserved = code === "EACCES" && folder.endsWith("/lost+found");
+      if (code !== "ENOENT" && code !== "ENOTDIR" && !isReserved)
         this.#report(folderErrorProblem(folder, error));
-      }
     }
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));
   }

@@ -3,7 +3,9 @@ import fs, { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from
 import { syncBuiltinESMExports } from "node:module";
 import { suite, type TestContext, test } from "node:test";
 import { CodedError } from "../../../../../../base/errors.ts";
+import { compileGlob } from "../../../../../../base/patterns/glob.ts";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
+import { findFiles } from "../../../../../../logagent/files/glob-walk.ts";
 import { type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import { compress, kernelTick, losses, numbered, openCase, SETTLED_MS, text } from "./tail-case.ts";
 
@@ -120,4 +122,22 @@ suite("a new file that the agent has no permission to open", () => {
     assert.deepEqual([fixture.sink.lines(), losses(fixture)], [["one", "two"], []]);
     await fixture.stop(running);
   });
+});
+
+test("an unreadable lost+found is no problem, unlike any other directory", async ({ mock }) => {
+  await using fixture = await SourceFixture.open();
+  const denied = ["lost+found", "private"].map((name) => fixture.path(name));
+  for (const folder of denied) mkdirSync(folder);
+  const { readdirSync } = fs;
+  const listing = mock.method(fs, "readdirSync", (...args: Parameters<typeof readdirSync>) => {
+    if (denied.includes(`${args[0]}`)) throw new CodedError("EACCES", "permission denied");
+    return readdirSync(...args);
+  });
+  syncBuiltinESMExports();
+  const options = { signal: new AbortController().signal, mounts: fixture.scans.mounts };
+  const { problems } = await findFiles(compileGlob(fixture.path("*/*.log")), options);
+  listing.mock.restore();
+  syncBuiltinESMExports();
+  assert.equal(problems.length, 1);
+  assert.match(JSON.stringify(problems), /private/);
 });
