@@ -172,14 +172,17 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     const to = bounds[1]!;
     const isPastLimit = isUserPattern && matches > matchesMax;
     const [start, stop] = (isPastLimit ? [from, end] : locate(span, bounds)) ?? [to, to];
-    const unmasked = kind === "label" ? Math.max(start, edits.at(-1)?.end ?? start) : start;
+    const maskedTo = edits.at(-1)?.end ?? 0;
+    const unmasked = kind === "label" ? Math.max(start, maskedTo) : start;
     if (unmasked < stop)
       edits.push({ start: unmasked, end: stop, replacement: rule.replace(span, unmasked, stop) });
     if (isPastLimit) break;
     if (start === stop && mayOverlap) at = from + 1;
     // What seems to be a value may end with the next label, whose own value goes on: `password=a,token="b c"`.
     // This label's last byte may be the boundary that the next label starts with.
-    else if (kind === "label") at = Math.max(to - 1, stop - PAIR_NAME_BYTES_MAX);
+    // A label inside a mask may be none, so its value must not hide the text after that mask.
+    else if (kind === "label")
+      at = Math.max(to - 1, Math.min(from < maskedTo ? maskedTo - 1 : stop, stop - PAIR_NAME_BYTES_MAX));
     // What seems to be a value may be the name of the next pair.
     else if (kind === "pair" && stop - start <= PAIR_NAME_BYTES_MAX) at = to;
     else if (from < to) at = Math.max(to, stop);

@@ -252,6 +252,7 @@ suite("a rule by field name", () => {
     ["Map(db.password -> x)", "Map(db.password -> ***"],
     ['password=x,id_token="a b" n=1', 'password=******" n=1'],
     ['m="password=x,id_token=" password="y" n=1', 'm="password=***"***"***" n=1'],
+    [`password="id_token=" id_token='${"x".repeat(140)}" secret' n=1`, `password="***"******' n=1`],
     ["password=--password id_token: a b", "password=*** *** ***"],
     ["`password`=x;id_token: a b", "`password`=*** ***"],
     ["/reset/password -> 200 password->len", "/reset/password -> 200 password->len"],
