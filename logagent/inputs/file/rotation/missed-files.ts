@@ -56,8 +56,7 @@ const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
-/** `app.log.2`, `app.2.log` or `previous.log.1` was probably renamed more than once. */
-const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
+const HIGH_COUNTER = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
 const COUNTER = /\.\d\d?$/;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
@@ -520,8 +519,14 @@ function intervalOfFile(file: NamedFile, log: string): Interval {
   if (isArchive(file)) return between(lastWriteNs(stats), lastWriteNs(stats));
   // A late write overwrites the time of the rotation. So does a deletion, or a rename from `.1` to `.2`.
   if (!wasRenamed(stats)) return between(stats.birthtimeNs, stats.birthtimeNs);
-  const isShifted = SHIFTED.test(path) || (COUNTER.test(path) && !isNamedAfter(path, { log }));
-  return between(stats.birthtimeNs, path === "" || isShifted ? stats.mtimeNs : stats.ctimeNs);
+  return between(stats.birthtimeNs, path === "" || isShifted(path, log) ? stats.mtimeNs : stats.ctimeNs);
+}
+
+/** Whether a rotated file was probably renamed more than once: `app.log.2`, `app.2.log`, or `previous.log.1` beside `previous.log`. */
+function isShifted(path: string, log: string): boolean {
+  if (HIGH_COUNTER.test(path)) return true;
+  const former = path.replace(COUNTER, "");
+  return former !== path && basename(former) !== basename(log) && statOf(former) !== undefined;
 }
 
 function between(fromNs: bigint, toNs: bigint): Interval {

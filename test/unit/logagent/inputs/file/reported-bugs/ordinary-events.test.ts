@@ -203,6 +203,19 @@ suite("a program's other output is not taken for a missed log", () => {
     await scenario.assertShipped({ lossRecords: 1 });
   });
 
+  test("if another program saves its state, and the log is then rotated once to previous.log.1", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await scenario.whileDown(async () => {
+      await scenario.writeForeign("stats.tmp");
+      await scenario.move("stats.tmp", "stats.dat");
+      await scenario.move("app.log", "previous.log.1");
+      await scenario.write("app.log");
+    });
+    await scenario.assertShipped();
+  });
+
   for (const isWrittenLate of [false, true])
     test(`but a log that is rotated to previous.log is reported${isWrittenLate ? ", also after a late write" : ""}`, async () => {
       await using scenario = await Scenario.open();
