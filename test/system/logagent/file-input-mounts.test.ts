@@ -1,6 +1,7 @@
 // inotify has no event for a mount, and a watch stays on the directory that the mount hides.
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
+import { closeSync, openSync, writeSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
@@ -85,6 +86,17 @@ inNamespace(import.meta.filename, () => {
       const lost = fixture.checkpoints.newestLosses.map(({ path }) => path);
       assert.deepEqual([fixture.sink.lines(), lost], [["2"], [fixture.path("a/b/gone.log")]]);
     });
+
+  test("a write to a log that a mount has hidden is reported, also after the agent has closed it", async (t) => {
+    const { run, fixture } = await start(t, "mkdir -p a/b; echo 1 > a/b/app.log");
+    const fd = openSync(fixture.path("a/b/app.log"), "a");
+    t.after(() => closeSync(fd));
+    await run("mount -t tmpfs none a/b");
+    for (let seconds = 0; seconds < 80; seconds += 1.25) await run(":");
+    assert.deepEqual([[...fixture.registry.files], fixture.checkpoints.newestLosses], [[], []]);
+    writeSync(fd, "2\n");
+    await until(() => fixture.checkpoints.newestLosses.length > 0);
+  });
 
   test("an unrelated mount starts no scan", async (t) => {
     const { run, task } = await start(t, "mkdir -p a/b c");
