@@ -34,6 +34,11 @@ suite("a file that the agent never saw at its path is shipped without a warning"
       before: "mkdir a",
       command: "echo 1 > a/a.log; mv a b",
     },
+    "if it is created just after a directory above it was renamed": {
+      entries: [{ path: "*/log/*.log" }],
+      before: "mkdir -p app.new/log",
+      command: "mv app.new app; echo 1 > app/log/a.log",
+    },
     "and another program's file that takes its name is not": {
       command: "echo 1 > a.log; mv a.log x; mv x y; echo 2 > x",
     },
@@ -260,6 +265,16 @@ suite("the rest of a secret is masked after a missed file", () => {
     });
 });
 
+test("a container's log that Podman replaces unread at max-size is a possible loss", async (t) => {
+  const row = (text: string) => `echo 2027-01-01T00:00:00Z stdout F ${text} >> ctr.log`;
+  const rotate = ": > ctr.log.tmp; mv ctr.log.tmp ctr.log";
+  const agent = await start(t, { entries: [{ path: "ctr.log", container: "cri" }], before: row("0") });
+  await agent.run([rotate, row("1")].join("; "), { polls: 20 });
+  assert.deepEqual(agent.losses(), []);
+  await agent.run([rotate, row("2"), rotate, row("3")].join("; "), { polls: 20 });
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["0", "1", "3"], ["ctr.log"]]);
+});
+
 test("a known archive does not stand for a file whose name it is given", async (t) => {
   const agent = await start(t, { before: "echo 0 > a.log" });
   await agent.run("mv a.log a.log.1; gzip a.log.1; : > a.log", { polls: 20 });
@@ -358,7 +373,7 @@ test("an isolated new, deleted or missed log causes no full scan", async (t) => 
 });
 
 test("the log of names is bounded", () => {
-  const log = new NameLog(() => true, 0);
+  const log = new NameLog({ isLog: () => true, isContainerLog: () => false }, 0);
   for (let file = 0; file <= TRACKED_FILES_MAX; file += 1)
     log.add({ kind: "name", change: "created", path: `/${file}` });
   assert.equal(log.files.size, TRACKED_FILES_MAX);

@@ -56,11 +56,16 @@ export interface TrackedFile {
   lastEvent: number;
 }
 
+export interface PathRules {
+  isLog(path: string): boolean;
+  isContainerLog(path: string): boolean;
+}
+
 export class NameLog {
   /** The number of the last event. */
   events = 0;
-  /** The next task of the entry replaces it. */
-  isLog: (path: string) => boolean;
+  /** The next task of the entry replaces them. */
+  rules: PathRules;
   /** No event is older. In milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   readonly #files = new Set<TrackedFile>();
@@ -79,8 +84,8 @@ export class NameLog {
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
   #completeSinceMs = new Map<string, number>();
 
-  constructor(isLog: (path: string) => boolean, nowMs: number) {
-    this.isLog = isLog;
+  constructor(rules: PathRules, nowMs: number) {
+    this.rules = rules;
     this.startedAtMs = nowMs;
   }
 
@@ -113,7 +118,8 @@ export class NameLog {
   /** Whether every file that got this path since `sinceMs` is tracked, and will be shipped or reported. */
   accountsForAllAt(path: string, sinceMs: number): boolean {
     // A file with a rotated name may be taken for another log's backup.
-    if (!this.isLog(path) || isCompressedName(path) || unambiguousActivePaths(path).length > 0) return false;
+    if (!this.rules.isLog(path) || isCompressedName(path) || unambiguousActivePaths(path).length > 0)
+      return false;
     return (this.#completeSinceMs.get(dirname(path)) ?? Number.POSITIVE_INFINITY) <= sinceMs;
   }
 
@@ -233,9 +239,9 @@ export class NameLog {
     const { from = "", files = [] } = this.#renames.get(cookie) ?? {};
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
-    // An atomic write replaces a file with its next version.
+    // An atomic write replaces a file with its next version. But Podman rotates a log by renaming an empty file onto it.
     const isVersion = replaced?.arrival === "renamed" || cookie === this.#atomicWrite;
-    if (replaced?.logPath === to && isVersion) this.remove(replaced);
+    if (replaced?.logPath === to && isVersion && !this.rules.isContainerLog(to)) this.remove(replaced);
     else this.#delete(to);
     const followed = files.filter((file) => this.#files.has(file));
     const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
@@ -253,7 +259,7 @@ export class NameLog {
     this.#delete(path);
     Object.assign(file, { path, state: "named", lastEvent: this.events });
     this.#byPath.set(path, file);
-    if (!this.isLog(path) || isNamedAfter(path, { log: file.logPath })) return;
+    if (!this.rules.isLog(path) || isNamedAfter(path, { log: file.logPath })) return;
     file.logPath = path;
     if (file.arrival === "created") file.arrival = "renamed";
   }
@@ -272,7 +278,7 @@ export class NameLog {
       this.#completeSinceMs.clear();
       return undefined;
     }
-    if (!this.isLog(path)) return undefined;
+    if (!this.rules.isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
     const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
     this.#files.add(file);

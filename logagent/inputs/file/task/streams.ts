@@ -2,11 +2,12 @@ import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
+import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { statOf } from "../../../files/stat.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import { isTemporaryName, NameLog } from "../discovery/name-log.ts";
+import { isTemporaryName, NameLog, type PathRules } from "../discovery/name-log.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
@@ -60,9 +61,12 @@ export class Streams {
     this.context = context;
     this.archives = new HeldArchives(context);
     this.watches = watches;
-    const isLog = (path: string) => isLogPath(path, context);
-    this.names = watches?.inherited?.names ?? new NameLog(isLog, context.deps.clock.wallMs());
-    this.names.isLog = isLog;
+    const rules: PathRules = {
+      isLog: (path) => isLogPath(path, context),
+      isContainerLog: (path) => containerFormat(context.entry.container, path) !== "none",
+    };
+    this.names = watches?.inherited?.names ?? new NameLog(rules, context.deps.clock.wallMs());
+    this.names.rules = rules;
     this.watched = new WatchList(context, watches);
     this.quiet = new QuietFiles(deps.clock, this.watched, context.pacing.everyMs);
     this.#ackOptions = {
