@@ -552,8 +552,8 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
 }
 
 /** Whether a file of the log has made way for it, as `previous.log.1` does for `previous.log`. */
-function hasVacatedName({ path }: NamedFile, { paths }: History): boolean {
-  return paths.includes(`${path}.1`);
+function hasVacatedName({ path }: NamedFile, { path: log, paths }: History): boolean {
+  return basename(path) !== basename(log) && paths.includes(`${path}.1`);
 }
 
 /** Whether it has the extension of another kind of file than the log: `report-20270101.csv` or `report.err` beside `report.log`. */

@@ -39,8 +39,8 @@ export function mayHaveCopy(
   nowAt = checkpoint.path,
 ): boolean {
   const { entry, deps } = context;
-  const { copies, unfinished } = deps.registry.buffer;
-  if ((copies.copyOf(checkpoint) ?? unfinished.of(checkpoint)) !== undefined) return true;
+  const { buffer } = deps.registry;
+  if (buffer.copies.copyOf(checkpoint) !== undefined || buffer.maySaveEnd(checkpoint)) return true;
   // If the file was renamed to another log's path, the copy is named after that.
   if (entry.rotated !== undefined || isOtherLog(nowAt, checkpoint, context)) return true;
   // `rotatelogs -n` has cycled back to its first name. The files beside it are separate logs.
