@@ -49,7 +49,7 @@ export interface WriterInotify extends Pick<Inotify, "remove" | "read" | "listen
   /** Reports each open, write and close of a file. It outlasts renames, and a deletion until the last program closes the file. */
   watchWriters(path: string): Added;
   /** Reports the same for an open file, and its reads too. */
-  watchUsers(fd: number): Added;
+  watchReadersAndWriters(fd: number): Added;
 }
 
 const IN = {
@@ -118,7 +118,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
       add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.MOVE_SELF | IN.ONESHOT),
     watchWriters: (path) => add(path, WRITERS),
-    watchUsers: (file) => add(`/proc/self/fd/${file}`, WRITERS | IN.ACCESS),
+    watchReadersAndWriters: (file) => add(`/proc/self/fd/${file}`, WRITERS | IN.ACCESS),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];

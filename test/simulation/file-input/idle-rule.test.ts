@@ -82,7 +82,7 @@ suite("a watched log that is overwritten within the hour", () => {
   test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
     const scenario = { inotify: {}, ops: [...before, append, truncate] };
     await assertHolds(scenario);
-    t.mock.method(Overwrites.prototype, "isOverwrittenOnce", () => true);
+    t.mock.method(Overwrites.prototype, "followsSingleOpen", () => true);
     assert.match(invariantOf((await simulate(scenario)).violation), /unseen bytes are shipped/);
   });
 });

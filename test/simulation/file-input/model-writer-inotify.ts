@@ -21,7 +21,7 @@ export class ModelWriterInotify implements WriterInotify {
     return this.#add(this.#world.at(path));
   }
 
-  watchUsers(fd: number): Added {
+  watchReadersAndWriters(fd: number): Added {
     return this.#add(this.#world.byRealIno(real.fstatSync(fd, { bigint: true }).ino));
   }
 

@@ -98,7 +98,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   const isOverwrite = nextUsage === "overwritten";
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
   const wasIdle = usage === "in use" && isIdle(before, context.deps.clock.wallMs());
-  const isJob = isOverwrittenByJob(file, context);
+  const isJob = isStartedOverByJob(file, context);
   const wasQuiet = wasIdle || isJob || wasAtRest(file);
   const hasLeftPath = isRotated(file);
   if (wasIdle) streams.dispatch(before, { kind: "ended", isCyclic: true });
@@ -122,6 +122,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   file.usage = nextUsage;
   streams.switchTo(file, successor);
   truncate(before, { reason, isComplete, mayBeCopied, successor }, streams);
+  // Its next run must be read at once too.
   if (isJob) streams.dispatch(successor, { kind: "predecessorTruncated" });
   if (mayBeCopied) streams.awaitSearch(file.stream, { waits: true });
 }
@@ -286,9 +287,9 @@ function isShredded(file: OpenFile): boolean {
 }
 
 /** Whether inotify shows that nothing was written between the last poll and a truncation. */
-function isOverwrittenByJob(file: OpenFile, { deps }: SourceContext): boolean {
+function isStartedOverByJob(file: OpenFile, { deps }: SourceContext): boolean {
   return (
-    deps.registry.overwrites.isOverwrittenOnce(file) && deps.scans.mounts.showsChangesIn(file.path ?? "")
+    deps.registry.overwrites.followsSingleOpen(file) && deps.scans.mounts.showsChangesIn(file.path ?? "")
   );
 }
 

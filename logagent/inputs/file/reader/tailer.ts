@@ -113,6 +113,7 @@ export class Tailer {
     this.polledAtMs = nowMs;
     if (this.#signal.aborted) return;
     registry.descriptors.makeRoom(nowMs);
+    registry.overwrites.tick(nowMs);
     const evicted = this.isScanning ? undefined : this.#closeUnwanted(nowMs);
     let grown = 0;
     for (const file of polls.due(nowMs)) {
@@ -357,7 +358,7 @@ export class Tailer {
       if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
-  /** The idle rule covers the logs that are seldom written. */
+  /** Watches a log that has stopped growing for a job that starts it over, until the idle rule makes that needless. */
   #watchForOverwrite(file: OpenFile): void {
     const { pacing, deps } = this.#context;
     const { overwrites } = deps.registry;

@@ -5,6 +5,9 @@ import type { OpenFile } from "./open-file.ts";
 
 /** For one sink. */
 const WATCHES_MAX = 1_024;
+/** `O_TRUNC` changes a file at once. A later change may come from a program that had the file open before. */
+const TRUNCATES_WITHIN_MS = 2_000;
+const DRAIN_EVERY_MS = 1_000;
 
 /** What has happened to a file since its watch started. Programs that closed it unchanged don't count. */
 type Activity =
@@ -32,11 +35,13 @@ const NEXT: Readonly<Record<Activity, Partial<Record<Cause, Activity>>>> = {
   unknown: {},
 };
 
-type Options = Pick<LateWritesDeps, "logger" | "openInotify">;
+type Options = Pick<LateWritesDeps, "clock" | "logger" | "openInotify">;
 
 interface Watched {
   watch?: number;
   activity: Activity;
+  /** When its last event was read, in monotonic milliseconds. */
+  eventAtMs: number;
 }
 
 /**
@@ -44,7 +49,7 @@ interface Watched {
  * a truncation as a write. But the job's changes all follow a single open. Before Linux 6.5, the truncation is reported before its
  * open, so that it always looks like another program's write.
  *
- * Nothing listens to these watches. Their events wait in the kernel until a file changes.
+ * Nothing listens to these watches. Their events wait in the kernel until the agent polls anyway.
  */
 export class Overwrites {
   readonly #options: Options;
@@ -52,6 +57,7 @@ export class Overwrites {
   readonly #byWatch = new Map<number, Watched>();
   #opening: Promise<void> | undefined;
   #inotify: WriterInotify | undefined;
+  #drainedAtMs = 0;
 
   constructor(options: Options) {
     this.#options = options;
@@ -61,7 +67,7 @@ export class Overwrites {
   watch(file: OpenFile): void {
     const { openInotify, logger } = this.#options;
     if (openInotify === undefined || this.#files.has(file) || this.#files.size >= WATCHES_MAX) return;
-    const watched: Watched = { activity: "unknown" };
+    const watched: Watched = { activity: "unknown", eventAtMs: 0 };
     this.#files.set(file, watched);
     this.#opening ??= openInotify().then(
       (inotify) => {
@@ -82,13 +88,19 @@ export class Overwrites {
     this.#drain();
   }
 
-  /** Whether a single program has opened and changed the file since it was read to its end. */
-  isOverwrittenOnce(file: OpenFile): boolean {
+  /** Call this at each round of polls. Events have no time, so this bounds their age. */
+  tick(nowMs: number): void {
+    if (this.#byWatch.size > 0 && nowMs - this.#drainedAtMs >= DRAIN_EVERY_MS) this.#drain();
+  }
+
+  /** Whether a truncation that a poll has found came right after the only open since the file was read to its end. */
+  followsSingleOpen(file: OpenFile): boolean {
     const watched = this.#files.get(file);
     if (watched === undefined) return false;
     this.#drain();
+    const { activity } = watched;
     // A poll can find the truncation before the kernel reports it.
-    return ["opened", "written", "closed"].includes(watched.activity);
+    return activity === "opened" ? !this.#isStale(watched) : activity === "written" || activity === "closed";
   }
 
   async close(): Promise<void> {
@@ -99,21 +111,29 @@ export class Overwrites {
 
   #start(file: OpenFile, watched: Watched): void {
     if (this.#files.get(file) !== watched) return;
-    const watch = this.#inotify?.watchUsers(file.fd);
+    const watch = this.#inotify?.watchReadersAndWriters(file.fd);
     if (typeof watch !== "number") return;
     watched.watch = watch;
     this.#byWatch.set(watch, watched);
     if (!file.hasChanged()) watched.activity = "none";
   }
 
+  #isStale({ activity, eventAtMs }: Watched): boolean {
+    return activity === "opened" && this.#drainedAtMs - eventAtMs > TRUNCATES_WITHIN_MS;
+  }
+
   #drain(): void {
+    this.#drainedAtMs = this.#options.clock.monotonicMs();
     for (const event of this.#inotify?.read() ?? []) {
       if (event.kind === "overflow")
         for (const watched of this.#byWatch.values()) watched.activity = "unknown";
       if (event.kind !== "self") continue;
       const watched = this.#byWatch.get(event.watch);
-      if (watched !== undefined)
-        watched.activity = (event.cause && NEXT[watched.activity][event.cause]) ?? "unknown";
+      if (watched === undefined) continue;
+      const isLateWrite = event.cause === "write" && this.#isStale(watched);
+      const next = isLateWrite ? undefined : event.cause && NEXT[watched.activity][event.cause];
+      watched.activity = next ?? "unknown";
+      watched.eventAtMs = this.#drainedAtMs;
     }
   }
 }

@@ -8,16 +8,13 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { release } from "node:os";
 import { suite, test } from "node:test";
 import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import { opensBeforeTruncating } from "../../../../support/kernel.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-const [major = 0, minor = 0] = release().split(".").map(Number);
-const opensBeforeTruncating = major > 6 || (major === 6 && minor >= 5);
-
 /** The loss records after `change` has run between two polls. `fd` is that of a program that keeps the log open. */
-async function lossesAfter(change: (path: string, fd: number) => void) {
+async function lossesAfter(change: (path: string, fd: number, wait: () => Promise<unknown>) => unknown) {
   await using fixture = await SourceFixture.open({ openInotify });
   fixture.clock.wallMs = Date.now;
   const path = fixture.path("app.log");
@@ -28,7 +25,7 @@ async function lossesAfter(change: (path: string, fd: number) => void) {
   // The kernel's instance opens in real time.
   await openInotify().then((inotify) => inotify.close());
   await fixture.run(running, 2_000);
-  change(path, fd);
+  await change(path, fd, () => fixture.run(running, 6_000));
   await fixture.run(running, 20_000);
   await fixture.stop(running);
   await fixture.registry.shutDown();
@@ -74,6 +71,17 @@ suite("an overwrite is a possible loss", () => {
       job(path);
     },
     "if the log's program does it": (_: string, fd: number) => {
+      writeSync(fd, "unread\n");
+      ftruncateSync(fd);
+      writeSync(fd, "next\n");
+    },
+    "if the log's program does it long after another has opened the log": async (
+      path: string,
+      fd: number,
+      wait: () => Promise<unknown>,
+    ) => {
+      openSync(path, "r");
+      await wait();
       writeSync(fd, "unread\n");
       ftruncateSync(fd);
       writeSync(fd, "next\n");
