@@ -47,6 +47,7 @@ suite("the file input", () => {
 
   suite("ships the unfinished last line of a truncated file", () => {
     const unfinished = { op: "append", text: '{"status": "ok"}' } as const;
+    const later = { op: "poll", ms: 3_000 } as const;
     const cases: Record<string, readonly Operation[]> = {
       "if it is the only line": [unfinished, poll],
       "after many lines": [{ op: "append", lines: 400 }, poll, ackAll, unfinished, poll, ackAll],
@@ -58,11 +59,17 @@ suite("the file input", () => {
       for (const [suffix, after] of Object.entries(ends))
         test(name + suffix, async () => {
           for (const delivery of ["at-least-once", "exactly-once"] as const) {
-            const outcome = await simulate({ delivery, ops: [...before, truncate, append, ...after] });
+            const outcome = await simulate({ delivery, ops: [...before, later, truncate, append, ...after] });
             if (outcome.violation !== undefined) assert.fail(report(outcome));
             assert.equal(outcome.certainLosses, 0, outcome.transcript.join("\n"));
           }
         });
+
+    test("but not if the log is overwritten so often that its next lines would be lost meanwhile", async () => {
+      const run = [truncate, append, unfinished, { op: "poll", ms: 100 }, { op: "poll", ms: 100 }] as const;
+      const { transcript } = await simulate({ ops: [...shipped, ...run, ...run, ...run, ...run, truncate] });
+      assert.equal(transcript.filter((line) => /^ *sent .*line/.test(line)).length, 5, transcript.join("\n"));
+    });
 
     test("or reports it, and the unread lines after it, wherever a crash interrupts that", async () => {
       for (let afterDiskCalls = 0; afterDiskCalls < 40; afterDiskCalls += 1)
@@ -73,7 +80,7 @@ suite("the file input", () => {
             unfinished,
             poll,
             ackAll,
-            poll,
+            later,
             append,
             truncate,
             poll,

@@ -202,8 +202,12 @@ async function shipChunk(
   if (failure !== undefined) throw failure;
   if (permit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
-  if (isAtEnd && file.stream === stream)
-    context.deps.registry.buffer.unfinished.note(file, chunk.bytes.subarray(0, end), base);
+  if (isAtEnd && file.stream === stream) {
+    const { unfinished } = context.deps.registry.buffer;
+    // Half of a container's row can't be parsed, so the rules would not find a secret in it.
+    if (context.pacing.isPlainLog(file)) unfinished.note(file, chunk.bytes.subarray(0, end), base);
+    else unfinished.delete(checkpoint.id);
+  }
   // The next shipment has the settings for the rest.
   if (end < read.end) return until === settingsUntil ? "stopped" : "more";
   if (read.endsAtNewHole) return "stopped";

@@ -59,7 +59,7 @@ export class TornLines {
 
   /** `bytes` end at the offset `to`, which is the end of the file. A truncation may leave no copy of them. */
   reachedEnd(
-    { file, stream, checkpoint, flush }: Shipment,
+    { stream, checkpoint }: Shipment,
     pipeline: LinePipeline,
     { bytes, to }: { readonly bytes: Buffer; readonly to: number },
   ): void {
@@ -68,7 +68,7 @@ export class TornLines {
     if (latestMs > (checkpoint.startedAtMs ?? latestMs)) return;
     const text = pipeline.unfinishedEnd(bytes);
     this.#latestEnds.set(stream.path, { checkpoint, to, text });
-    if (text === undefined || !file.isNameless || !flush.final) return;
+    if (text === undefined || checkpoint.truncatedBy === undefined) return;
     // After a restart, no file has this text.
     const next = stream.path.streams[stream.path.streams.indexOf(stream) + 1];
     if (next?.checkpoint !== undefined && next.sentTo === 0)
@@ -126,12 +126,18 @@ export class TornLines {
     const mayBeTorn = end === undefined || end.text !== undefined;
     if (mayBeTorn && (this.#followsLostBytes(shipment, end?.checkpoint) || (isLatest && !isAtEnd)))
       return "lost";
+    if (end?.text !== undefined && mayHaveLostEnd(end.checkpoint)) return "lost";
     if (isAtEnd) return end.text;
     // A listing for each new log would cost too much in a directory of jobs.
     const isNewLog = earlier.length === 0 && msOf(checkpoint.birthtimeNs) > this.#startedAtMs;
     const bytes = isNewLog ? undefined : await endOfPreviousFile(shipment, context, SECRET_BYTES_MAX);
     return bytes === undefined || bytes === "unreadable" ? undefined : pipeline.unfinishedEnd(bytes);
   }
+}
+
+/** Whether a truncation may have destroyed text after the last that the agent has read. */
+function mayHaveLostEnd({ truncatedBy, account }: Checkpoint): boolean {
+  return truncatedBy !== undefined && account.lossesUnknown > 0;
 }
 
 /** The file may not have been read since the task started. */

@@ -31,14 +31,14 @@ export interface Copy {
 }
 
 /** A stream's first bytes, and those from an offset to its end. */
-export interface StreamParts {
+export interface HeadAndRest {
   readonly head: Buffer;
   readonly from: number;
   readonly rest: Buffer;
   readonly mtimeMs: number;
 }
 
-interface Target {
+interface CopyOptions {
   readonly disk: Disk;
   /** The durable offset of the stream. */
   readonly offset: number;
@@ -142,7 +142,7 @@ export class BufferFolder {
    * Adds as many whole lines to a file's copy as fit into `room` bytes. A new copy starts at `offset`, and its name is
    * durable only after the folders are synced. Throws disk errors.
    */
-  async append(file: OpenFile, { disk, offset, room }: Target): Promise<void> {
+  async append(file: OpenFile, { disk, offset, room }: CopyOptions): Promise<void> {
     const { checkpoint, size, fd } = file;
     const end = this.endOf(checkpoint);
     const from = end > 0 ? end : Math.max(0, offset - TAIL_BYTES);
@@ -164,9 +164,13 @@ export class BufferFolder {
   }
 
   /** Makes the copy of a stream that has none from bytes in memory, if they fit. See {@link append}. */
-  async create(stream: Stream, { head, from, rest, mtimeMs }: StreamParts, target: Target): Promise<void> {
-    if (rest.length + OVERHEAD_BYTES > target.room) return;
-    await this.#write(stream, { ...target, mtimeMs }, async (copy) => {
+  async create(
+    stream: Stream,
+    { head, from, rest, mtimeMs }: HeadAndRest,
+    options: CopyOptions,
+  ): Promise<void> {
+    if (rest.length + OVERHEAD_BYTES > options.room) return;
+    await this.#write(stream, { ...options, mtimeMs }, async (copy) => {
       if (head.length > 0) await copy.write([head], 0);
       await copy.write([rest], from);
     });
@@ -174,7 +178,7 @@ export class BufferFolder {
 
   async #write(
     stream: Stream,
-    { disk, offset, mtimeMs }: Omit<Target, "room"> & { readonly mtimeMs: number },
+    { disk, offset, mtimeMs }: Omit<CopyOptions, "room"> & { readonly mtimeMs: number },
     addBytes: (copy: DiskFile) => Promise<void>,
   ): Promise<void> {
     const isNew = this.endOf(stream) === 0;

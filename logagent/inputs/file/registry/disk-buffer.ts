@@ -7,7 +7,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import type { Folders } from "../../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../../files/locate.ts";
 import { statOf } from "../../../files/stat.ts";
-import { msOf, type NamedFile } from "../../../files/times.ts";
+import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { BufferFolder } from "./buffer-folder.ts";
@@ -19,6 +19,8 @@ import { UnfinishedEnds } from "./unfinished-ends.ts";
 const BUFFER_AFTER_MS = 3_000;
 /** The time between two passes over the waiting files. */
 const PASS_INTERVAL_MS = 1_000;
+/** A log's next stream waits while the end of the last is saved. If it is overwritten sooner than this, that would lose more lines. */
+const STREAM_LIFE_MIN_MS = 3_000;
 
 export interface DiskBufferOptions {
   readonly folder: string;
@@ -129,21 +131,34 @@ export class DiskBuffer {
     return bytes > 0 ? { bytes, reason } : undefined;
   }
 
-  /** Makes a copy of a truncated stream from its unfinished end. Undefined if that fails, so that the bytes are lost. */
-  async saveUnfinished(checkpoint: Checkpoint): Promise<NamedFile | undefined> {
+  /** Whether {@link saveEnds} would make a copy of a truncated stream. */
+  maySaveEnd(checkpoint: Checkpoint): boolean {
+    if (this.#bytesMax === 0 || this.copies.endOf(checkpoint) > 0) return false;
+    const { foundAtMs = 0 } = checkpoint;
+    const livedMs = this.#options.clock.wallMs() - foundAtMs;
+    return livedMs >= STREAM_LIFE_MIN_MS && this.unfinished.of(checkpoint) !== undefined;
+  }
+
+  /** Makes copies of truncated streams from their unfinished ends. If that fails, a stream has no copy, and its end is lost. */
+  async saveEnds(truncated: readonly Checkpoint[]): Promise<void> {
     const { checkpoints } = this.#options;
-    const parts = this.unfinished.of(checkpoint);
-    const { offset } = checkpoint;
-    if (parts === undefined || this.copies.endOf(checkpoint) > 0) return undefined;
+    const ends = truncated.map((one) => ({
+      checkpoint: one,
+      offset: one.offset,
+      end: this.unfinished.of(one),
+    }));
+    for (const { id } of truncated) this.unfinished.delete(id);
     await failureOf(async () => {
-      const { room } = await this.#room();
+      let { room } = await this.#room();
       await checkpoints.persisted();
-      await this.copies.create(checkpoint, parts, { disk: checkpoints.disk, offset, room });
+      for (const { checkpoint, offset, end } of ends) {
+        if (end !== undefined)
+          await this.copies.create(checkpoint, end, { disk: checkpoints.disk, offset, room });
+        room -= this.copies.diskBytesOf(checkpoint);
+      }
       await this.#syncNames();
     });
-    this.unfinished.delete(checkpoint.id);
     this.#wake?.();
-    return this.copies.copyOf(checkpoint);
   }
 
   /** Removes the copies that are shipped, and copies the bytes that have waited for `waitMs`. Calls must not overlap. */

@@ -2,17 +2,17 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { beginsWithHash } from "../../../files/hash.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { HEAD_BYTES, type StreamParts } from "./buffer-folder.ts";
+import { HEAD_BYTES, type HeadAndRest } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 
-/** The memory for all files of an agent. The ends that were read longest ago are dropped first. */
+/** The memory for all files of a sink. The ends that were read longest ago are dropped first. */
 const UNFINISHED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Latin-1 strings, because a small buffer would keep its whole pool alive. */
-interface End {
+interface UnfinishedEnd {
   readonly head: string;
   readonly from: number;
-  readonly text: string;
+  readonly rest: string;
   readonly mtimeMs: number;
 }
 
@@ -22,14 +22,14 @@ interface End {
  */
 export class UnfinishedEnds {
   /** By checkpoint ID, oldest first. */
-  readonly #ends = new Map<string, End>();
+  readonly #ends = new Map<string, UnfinishedEnd>();
   #bytes = 0;
 
   /** Call this when a file is read to its end. `bytes` start at `base`, and include the known bytes before the cursor. */
-  note({ fd, checkpoint, cursor, stream, mtimeMs }: OpenFile, bytes: Buffer, base: number): void {
+  note({ fd, checkpoint, cursor, mtimeMs }: OpenFile, bytes: Buffer, base: number): void {
     const known = this.#ends.get(checkpoint.id)?.head ?? "";
     this.delete(checkpoint.id);
-    if (cursor.offset >= base + bytes.length || !stream.isActive) return;
+    if (cursor.offset >= base + bytes.length) return;
     const from = cursor.offset - cursor.tail.length;
     const headBytes = Math.min(HEAD_BYTES, from);
     const head =
@@ -37,9 +37,9 @@ export class UnfinishedEnds {
         ? known
         : unlessSystemError(() => bytesAt(fd, 0, headBytes).toString("latin1"));
     if (head === undefined) return;
-    const text = bytes.toString("latin1", from - base);
-    this.#ends.set(checkpoint.id, { head, from, text, mtimeMs });
-    this.#bytes += head.length + text.length;
+    const rest = bytes.toString("latin1", from - base);
+    this.#ends.set(checkpoint.id, { head, from, rest, mtimeMs });
+    this.#bytes += head.length + rest.length;
     for (const id of this.#ends.keys()) {
       if (this.#bytes <= UNFINISHED_BYTES_MAX) return;
       this.delete(id);
@@ -47,20 +47,20 @@ export class UnfinishedEnds {
   }
 
   /** Undefined unless the end has all of the stream that is seen and not acknowledged. */
-  of({ id, offset, tail, seen, fingerprint }: Checkpoint): StreamParts | undefined {
+  of({ id, offset, tail, seen, fingerprint }: Checkpoint): HeadAndRest | undefined {
     const end = this.#ends.get(id);
     if (end === undefined || offset >= seen) return undefined;
-    const { head, from, text, mtimeMs } = end;
-    if (from > offset - tail.length || from + text.length !== seen) return undefined;
+    const { head, from, rest, mtimeMs } = end;
+    if (from > offset - tail.length || from + rest.length !== seen) return undefined;
     // The head was read later than the rest, so it may be that of the next stream.
-    if (!beginsWithHash(Buffer.from(head + text, "latin1"), fingerprint)) return undefined;
-    return { head: Buffer.from(head, "latin1"), from, rest: Buffer.from(text, "latin1"), mtimeMs };
+    if (!beginsWithHash(Buffer.from(head + rest, "latin1"), fingerprint)) return undefined;
+    return { head: Buffer.from(head, "latin1"), from, rest: Buffer.from(rest, "latin1"), mtimeMs };
   }
 
   delete(id: string): void {
     const end = this.#ends.get(id);
     if (end === undefined) return;
     this.#ends.delete(id);
-    this.#bytes -= end.head.length + end.text.length;
+    this.#bytes -= end.head.length + end.rest.length;
   }
 }

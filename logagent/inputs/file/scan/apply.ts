@@ -1,6 +1,6 @@
-import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 // Turns what a scan and its search have found into events.
 
+import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
@@ -234,10 +234,15 @@ export async function applyUnfinishedEnds(
   context: SourceContext,
   options: Abortable,
 ): Promise<void> {
-  for (const { checkpoint, place, logPath } of findings.scanResults.values()) {
-    if (place.kind !== "gone" || checkpoint?.truncatedBy === undefined) continue;
-    if (findings.racedPaths.has(logPath) || !context.owns(checkpoint)) continue;
-    const copy = await untilAborted(context.deps.registry.buffer.saveUnfinished(checkpoint), options);
+  const { buffer } = context.deps.registry;
+  const truncated = [...findings.scanResults.values()].flatMap(({ checkpoint, place, logPath }) => {
+    if (place.kind !== "gone" || checkpoint?.truncatedBy === undefined) return [];
+    const isSure = !findings.racedPaths.has(logPath) && context.owns(checkpoint);
+    return isSure && buffer.maySaveEnd(checkpoint) ? checkpoint : [];
+  });
+  if (truncated.length > 0) await untilAborted(buffer.saveEnds(truncated), options);
+  for (const checkpoint of truncated) {
+    const copy = buffer.copies.copyOf(checkpoint);
     if (copy !== undefined) addResult(checkpoint, { kind: "compressed", ...copy }, findings);
   }
 }

@@ -34,7 +34,6 @@ const TORN: Record<string, readonly Operation[]> = {
   "before the agent has read its start": [...shipped, begin, copytruncate, end],
   "after the agent has read its start": [...shipped, begin, poll, copytruncate, poll, end],
   "while no agent runs": [...shipped, stop, begin, copytruncate, end],
-  "by a truncation without a copy": [...shipped, begin, poll, truncate, poll, end],
   "by a rename": [...shipped, begin, rotate, end],
   "by a rename, if the next file is still empty": [
     ...shipped,
@@ -65,6 +64,11 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
     test("is masked whole if the truncation leaves no copy, while no agent runs", async () => {
       const ops = [...shipped, begin, poll, stop, truncate, poll, end];
       assert.deepEqual(await halvesOf({ ...settings, ops }), ["***"]);
+    });
+
+    test("has its rest masked whole if a truncation may have destroyed text between the halves", async () => {
+      const ops = [...shipped, begin, ...polls, truncate, poll, end];
+      assert.deepEqual(await halvesOf({ ...settings, ops }), ["head 0; ***", "***"]);
     });
 
     test("is masked whole if the file with its start is deleted while no agent runs", async () => {

@@ -3,9 +3,11 @@ import { appendFileSync, copyFileSync, existsSync, renameSync, rmSync, truncateS
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { entrySchema } from "../../../../../conf/collect/entry.ts";
+import { openInotify } from "../../../../../logagent/files/inotify.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
+import { opensBeforeTruncating } from "../../../../support/kernel.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 const CARDS = { redact: [{ preset: "card-number" as const, replacement: "***" }] };
@@ -85,14 +87,23 @@ suite("a torn line keeps its secret", () => {
     assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", "*** paid"]);
   });
 
-  for (const restarts of [false, true])
-    test(`if the log is emptied without a copy${restarts ? ", and the task restarts" : ""}`, async () => {
-      await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+  for (const [name, unread, restarts, rest] of [
+    ["", "", false, opensBeforeTruncating ? "*** paid" : "***"],
+    [", and the task restarts", "", true, "***"],
+    [" after more text", "11111111 paid\ncard 41111111", false, "***"],
+  ] as const)
+    test(`if the log is emptied without a copy${name}`, async () => {
+      await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000, openInotify });
       fixture.clock.wallOffsetMs = Date.now();
       const path = fixture.path("app.log");
-      appendFileSync(path, `${FIRST_LINE}card 41111111`);
+      const first = unread === "" ? "card 41111111" : "card 4";
+      appendFileSync(path, FIRST_LINE + first);
       let running = fixture.start({ path, ...CARDS });
       await fixture.run(running, 2_000);
+      // The kernel's instance opens in real time.
+      await openInotify().then((inotify) => inotify.close());
+      await fixture.run(running, 2_000);
+      if (unread !== "") appendFileSync(path, unread);
       truncateSync(path);
       await fixture.run(running, 20_000);
       if (restarts) await fixture.stop(running);
@@ -100,8 +111,23 @@ suite("a torn line keeps its secret", () => {
       if (restarts) running = fixture.start({ path, ...CARDS });
       await fixture.run(running, 10_000);
       await fixture.stop(running);
-      assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", restarts ? "***" : "*** paid"]);
+      await fixture.registry.shutDown();
+      assert.deepEqual(fixture.sink.lines().slice(1), ["card ***", rest]);
     });
+
+  test("if it is half of a container's row, which is therefore not shipped at a truncation", async () => {
+    await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+    fixture.clock.wallOffsetMs = Date.now();
+    const path = fixture.path("app.log");
+    appendFileSync(path, "2027-01-01T00:00:00Z stdout F card 41111111");
+    const running = fixture.start({ path, container: "cri", ...CARDS });
+    await fixture.run(running, 4_000);
+    truncateSync(path);
+    await fixture.run(running, 20_000);
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), []);
+    assert.equal(fixture.checkpoints.newestLosses.filter(({ to }) => to !== "unknown").length, 1);
+  });
 
   test("if its start is deleted while no agent runs, and its rest is rotated", async () => {
     await using fixture = await SourceFixture.open();
