@@ -135,12 +135,14 @@ export class FileOperations {
         if (old.size === 0) break;
         world.copy(inode, this.#freeRotatedName((op.ofTarget && world.links.get(path)) || path));
         if (op.gap === true) this.#append(inode, {});
-        world.truncate(inode, 0);
+        world.whileOpen(inode, () => world.truncate(inode, 0));
         if (op.repeat === true) this.#repeat(old, inode);
         break;
       case "truncate":
-        this.#truncate(inode, op);
-        if (op.repeat === true) this.#repeat(old, inode);
+        world.whileOpen(inode, () => {
+          this.#truncate(inode, op);
+          if (op.repeat === true) this.#repeat(old, inode);
+        });
         break;
       case "delete":
         this.#delete(path, op);

@@ -79,6 +79,13 @@ suite("a watched log that is overwritten within the hour", () => {
   test("is no loss", () =>
     assertHolds({ inotify: {}, ops: [...before, truncate, poll, append] }, { isLossless: true }));
 
+  test("is shipped again if the job prints the same line", async () => {
+    const run = [{ ...truncate, repeat: true }, poll, poll, ackAll, poll];
+    const scenario = { inotify: {}, ops: [...before, ...run, ...run] };
+    await assertHolds(scenario, { isLossless: true });
+    assert.equal((await simulate(scenario)).deliveries, 3);
+  });
+
   test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
     const scenario = { inotify: {}, ops: [...before, append, truncate] };
     await assertHolds(scenario);

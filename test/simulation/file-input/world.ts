@@ -46,7 +46,7 @@ export interface DiskChange {
 export class World {
   readonly contents: Content[] = [];
   readonly listeners = new Set<(change: DiskChange) => void>();
-  /** Called when a writer closes its file, and around a truncation. A log's program has opened it long ago. */
+  /** Called when a writer closes its file, and by `whileOpen`. A log's program has opened it long ago. */
   readonly useListeners = new Set<(inode: Inode, cause: "open" | "close") => void>();
   readonly folder: string;
   /** The paths that programs log to. */
@@ -252,9 +252,7 @@ export class World {
     const fd = real.openSync(path, constants.O_WRONLY);
     real.ftruncateSync(fd, length);
     real.closeSync(fd);
-    for (const listener of this.useListeners) listener(inode, "open");
     this.#notify({ inode });
-    for (const listener of this.useListeners) listener(inode, "close");
     const content = this.#newContent(inode, old.log);
     if (length > 0) inherit(content, { kind: "shortened", content: old, length });
     inode.mtimeNs = this.#nowNs();
@@ -330,6 +328,13 @@ export class World {
     inode.wasCopiedUp = true;
     if (!keepsIno) inode.ino = this.#freeIno();
     inode.btimeNs = this.#nowNs();
+  }
+
+  /** Makes changes as a program that opens the file for them. */
+  whileOpen(inode: Inode, change: () => void): void {
+    for (const listener of this.useListeners) listener(inode, "open");
+    change();
+    for (const listener of this.useListeners) listener(inode, "close");
   }
 
   closeWriter(inode: Inode): void {

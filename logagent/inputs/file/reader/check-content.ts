@@ -63,7 +63,8 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   const sinceMs = Math.max(checkpoint.writtenAtMs ?? 0, lastAtPathMs(checkpoint));
   const formerHead = headBeforeWindow({ checkpoint });
 
-  const reason = observePoll(file, poll, streams);
+  const isRepeated = isWritten && isSameSize && isRepeatedByJob(file, streams.context);
+  const reason = isRepeated ? "rewritten in place" : observePoll(file, poll, streams);
   if (reason !== undefined) {
     replaceStream(file, reason, streams);
     return;
@@ -291,6 +292,14 @@ function isStartedOverByJob(file: OpenFile, { deps }: SourceContext): boolean {
   return (
     deps.registry.overwrites.followsSingleOpen(file) && deps.scans.mounts.showsChangesIn(file.path ?? "")
   );
+}
+
+/** Whether a small log that was written without growing has got a job's output again. `touch -m` looks the same, and repeats its lines. */
+function isRepeatedByJob(file: OpenFile, context: SourceContext): boolean {
+  if (file.size === 0 || file.size > REPEAT_BYTES_MAX || file.paddedTo !== undefined) return false;
+  // An append that was blocked during the poll has its event by now, but also its bytes.
+  const isWritten = context.deps.registry.overwrites.isWrittenAfterSingleOpen(file) && !file.hasChanged();
+  return isWritten && isStartedOverByJob(file, context);
 }
 
 /** Whether the last poll saw all that the file had before it changed. */

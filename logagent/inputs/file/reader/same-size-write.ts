@@ -1,5 +1,5 @@
 // `job > app.log` with the same output as last time changes only the mtime. So does `touch`, which must not resend a log.
-// The agent reports a possible loss for both, unless the file's watch shows that nothing was written.
+// The agent reports a possible loss for both, unless the file's watches show which it was.
 
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";

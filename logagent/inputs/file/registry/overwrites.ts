@@ -103,6 +103,11 @@ export class Overwrites {
     return activity === "opened" ? !this.#isStale(watched) : activity === "written" || activity === "closed";
   }
 
+  /** Whether the only program that has opened the file since it was read to its end has also written to it. */
+  isWrittenAfterSingleOpen(file: OpenFile): boolean {
+    return this.followsSingleOpen(file) && this.#files.get(file)?.activity !== "opened";
+  }
+
   async close(): Promise<void> {
     await this.#opening;
     this.#inotify?.close();

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
   closeSync,
@@ -9,12 +10,17 @@ import {
   writeSync,
 } from "node:fs";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { opensBeforeTruncating } from "../../../../support/kernel.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** The loss records after `change` has run between two polls. `fd` is that of a program that keeps the log open. */
-async function lossesAfter(change: (path: string, fd: number, wait: () => Promise<unknown>) => unknown) {
+async function lossesAfter(
+  change: (path: string, fd: number, wait: () => Promise<unknown>) => unknown,
+  next = ["next"],
+) {
   await using fixture = await SourceFixture.open({ openInotify });
   fixture.clock.wallMs = Date.now;
   const path = fixture.path("app.log");
@@ -30,7 +36,7 @@ async function lossesAfter(change: (path: string, fd: number, wait: () => Promis
   await fixture.stop(running);
   await fixture.registry.shutDown();
   closeSync(fd);
-  assert.deepEqual(fixture.sink.lines(), ["the first run", "next"]);
+  assert.deepEqual(fixture.sink.lines(), ["the first run", ...next]);
   return fixture.checkpoints.newestLosses.map(({ to }) => to);
 }
 
@@ -50,6 +56,21 @@ suite("a job that overwrites a shipped log is no loss, if the kernel shows that"
     test(name, async () =>
       assert.deepEqual(await lossesAfter(change), opensBeforeTruncating ? [] : ["unknown"]),
     );
+});
+
+suite("a log that keeps its size", () => {
+  test("is shipped again if a job has written it, and the kernel shows that", async () => {
+    const again = async (path: string) => {
+      await sleep(2 * KERNEL_TICK_MS);
+      writeFileSync(path, "the first run\n");
+    };
+    const losses = await lossesAfter(again, opensBeforeTruncating ? ["the first run"] : []);
+    assert.deepEqual(losses, opensBeforeTruncating ? [] : ["unknown"]);
+  });
+
+  test("is not shipped again if it is touched", async () => {
+    await lossesAfter((path) => execFileSync("touch", [path]), []);
+  });
 });
 
 suite("an overwrite is a possible loss", () => {
