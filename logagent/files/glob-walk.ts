@@ -1,4 +1,4 @@
-import { type Dirent, lstatSync, statSync } from "node:fs";
+import { type Dirent, lstatSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock, systemLater } from "../../base/async/clock.ts";
@@ -376,10 +376,7 @@ class Walk {
       this.#lastListing = undefined;
       this.#signal.throwIfAborted();
       const code = errorCode(error);
-      // `mkfs` makes this directory for root alone, and no program logs to it.
-      const isReserved = code === "EACCES" && folder.endsWith("/lost+found");
-      if (code !== "ENOENT" && code !== "ENOTDIR" && !isReserved)
-        this.#report(folderErrorProblem(folder, error));
+      if (code !== "ENOENT" && code !== "ENOTDIR") this.#report(folderErrorProblem(folder, error));
     }
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));
   }
@@ -403,6 +400,7 @@ class Walk {
 
   /** A directory, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
   #isExcluded(folder: string, entry: Entry, isLast: boolean): boolean {
+    if (isClosedLostAndFound(folder, entry)) return true;
     if (this.#excluded === undefined && this.#skips === undefined) return false;
     const path = child(folder, entry.name);
     return isLast && !entry.isDirectory() ? this.#isLeftOut(path) : this.#excluded?.hasAllIn(path) === true;
@@ -466,4 +464,10 @@ function isInvalidUtf8(entry: Entry, path: string): boolean {
 
 function child(folder: string, name: string): string {
   return folder === "/" ? `/${name}` : `${folder}/${name}`;
+}
+
+/** `mkfs` makes this directory for root alone, and no program logs to it. So it is no problem that the agent can't read it. */
+function isClosedLostAndFound(folder: string, entry: Entry): boolean {
+  if (entry.name !== "lost+found" || !entry.isDirectory()) return false;
+  return unlessSystemError(() => readdirSync(child(folder, entry.name))) === undefined;
 }

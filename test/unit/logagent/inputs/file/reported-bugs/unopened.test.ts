@@ -135,9 +135,9 @@ test("an unreadable lost+found is no problem, unlike any other directory", async
   });
   syncBuiltinESMExports();
   const options = { signal: new AbortController().signal, mounts: fixture.scans.mounts };
-  const { problems } = await findFiles(compileGlob(fixture.path("*/*.log")), options);
+  const { problems, folders } = await findFiles(compileGlob(fixture.path("*/*.log")), options);
   listing.mock.restore();
   syncBuiltinESMExports();
-  assert.equal(problems.length, 1);
+  assert.deepEqual([problems.length, [...folders].filter((one) => one.includes("lost+found"))], [1, []]);
   assert.match(JSON.stringify(problems), /private/);
 });
