@@ -18,7 +18,8 @@ export class ModelWriterInotify implements WriterInotify {
   }
 
   watchWriters(path: string): Added {
-    return this.#add(this.#world.at(path));
+    const fd = /^\/proc\/self\/fd\/(\d+)$/.exec(path)?.[1];
+    return fd === undefined ? this.#add(this.#world.at(path)) : this.watchReadersAndWriters(Number(fd));
   }
 
   watchReadersAndWriters(fd: number): Added {

@@ -4,6 +4,7 @@ import { execSync } from "node:child_process";
 import { closeSync, openSync, writeSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { openInotify } from "../../../logagent/files/inotify.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { inNamespace } from "../../support/namespace.ts";
@@ -12,7 +13,7 @@ import { SourceFixture } from "../../support/source-fixture.ts";
 
 /** The agent's clock advances too little for a periodic scan of a watched entry. */
 async function start(t: TestContext, before: string) {
-  const fixture = await SourceFixture.open();
+  const fixture = await SourceFixture.open({ openInotify });
   const exec = (command: string) => execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
   const { mounts } = fixture.scans;
   exec(`mount -t tmpfs none .`);
@@ -31,6 +32,7 @@ async function start(t: TestContext, before: string) {
   t.after(async () => {
     await task.stop({ drain: false, signal: t.signal });
     watcher.close();
+    await fixture.registry.shutDown();
     exec(`umount --lazy ${fixture.path("")}`);
     await fixture[Symbol.asyncDispose]();
   });
@@ -95,7 +97,16 @@ inNamespace(import.meta.filename, () => {
     for (let seconds = 0; seconds < 80; seconds += 1.25) await run(":");
     assert.deepEqual([[...fixture.registry.files], fixture.checkpoints.newestLosses], [[], []]);
     writeSync(fd, "2\n");
-    await until(() => fixture.checkpoints.newestLosses.length > 0);
+    for (let seconds = 0; seconds < 15; seconds += 1.25) await run(":");
+    assert.equal(fixture.checkpoints.newestLosses.length, 1);
+  });
+
+  test("a log that a mount has hidden for a while is no loss", async (t) => {
+    const { run, fixture } = await start(t, "mkdir -p a/b; echo 1 > a/b/app.log");
+    await run("mount -t tmpfs none a/b");
+    for (let seconds = 0; seconds < 80; seconds += 1.25) await run(":");
+    for (const command of ["umount a/b", ":", "echo 2 >> a/b/app.log", ":"]) await run(command);
+    assert.deepEqual([fixture.sink.lines(), fixture.checkpoints.newestLosses], [["1", "2"], []]);
   });
 
   test("an unrelated mount starts no scan", async (t) => {

@@ -1,5 +1,4 @@
 import { closeSync, openSync } from "node:fs";
-import { dirname } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
@@ -123,10 +122,10 @@ export class FileRegistry {
   /** Closes a file that was removed. */
   release(file: OpenFile, checkpoint: Checkpoint = file.checkpoint): void {
     this.buffer.forget(file);
+    if (file.isDeleted) this.lateWrites.watch(file, checkpoint);
     const rotatedPath =
       file.stream.isActive || file.isNameless ? undefined : unlessSystemError(() => file.path);
-    if (file.isDeleted || isHiddenByMount(file, rotatedPath)) this.lateWrites.watch(file, checkpoint);
-    else if (rotatedPath !== undefined) this.lateWrites.rotated.closed(checkpoint, rotatedPath);
+    if (rotatedPath !== undefined) this.lateWrites.rotated.closed(file, checkpoint, rotatedPath);
     file.release();
   }
 
@@ -308,11 +307,4 @@ export class FileRegistry {
     this.removeInFlight(file.checkpoint, this);
     this.remove(file);
   }
-}
-
-/** No search finds a file whose directory has another file system mounted over it, although a program may still have it open. */
-function isHiddenByMount(file: OpenFile, path: string | undefined): boolean {
-  if (path === undefined || file.statAt(path) !== undefined) return false;
-  const folder = statOf(dirname(path));
-  return folder?.dev !== file.checkpoint.dev && file.path === path;
 }

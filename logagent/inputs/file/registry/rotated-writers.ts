@@ -3,6 +3,7 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import type { Cause, WriterInotify } from "../../../files/inotify.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import type { OpenFile } from "./open-file.ts";
 
 /** For one sink. */
 const WATCHES_MAX = 1_024;
@@ -55,14 +56,14 @@ export class RotatedWriters {
     this.#options = options;
   }
 
-  /** Call this when a rotated file is closed. At the limit, it takes the place of the oldest one. */
-  closed(checkpoint: Checkpoint, path: string): void {
+  /** Call this right before a rotated file is closed. At the limit, it takes the place of the oldest one. */
+  closed(file: OpenFile, checkpoint: Checkpoint, path: string): void {
     if (this.#byKey.size >= WATCHES_MAX) this.#remove(this.#byKey.values().find((one) => !one.hasWriter));
-    this.found(checkpoint, path);
+    this.found(checkpoint, path, file);
   }
 
   /** Call this when a scan has found a closed rotated file that is fully shipped. */
-  found(checkpoint: Checkpoint, path: string): void {
+  found(checkpoint: Checkpoint, path: string, file?: OpenFile): void {
     const { openInotify, logger } = this.#options;
     const key = stableKeyOf(checkpoint);
     const known = this.#byKey.get(key);
@@ -79,7 +80,10 @@ export class RotatedWriters {
       (error) =>
         logger.warn({ reason: errorMessage(error) }, "cannot watch closed rotated files for late writes"),
     );
-    void this.#opening.then(() => this.#start(watched));
+    // A mount may have hidden the path, so only the descriptor is sure to lead to the file.
+    const via = file === undefined ? path : `/proc/self/fd/${file.fd}`;
+    file?.retain();
+    void this.#opening.then(() => this.#start(watched, via)).finally(() => file?.release());
   }
 
   /** Call this when a search has not found a stream, or only its archive. */
@@ -113,9 +117,9 @@ export class RotatedWriters {
     this.#inotify = undefined;
   }
 
-  #start(watched: Watched): void {
+  #start(watched: Watched, via: string): void {
     if (this.#byKey.get(watched.key) !== watched) return;
-    const watch = this.#inotify?.watchWriters(watched.path);
+    const watch = this.#inotify?.watchWriters(via);
     // A rename may have put another watched file at the path. The next search tries again.
     if (typeof watch !== "number" || this.#byWatch.has(watch)) this.#remove(watched);
     else this.#byWatch.set(watch, Object.assign(watched, { watch }));
