@@ -19,7 +19,7 @@ import { UnfinishedEnds } from "./unfinished-ends.ts";
 const BUFFER_AFTER_MS = 3_000;
 /** The time between two passes over the waiting files. */
 const PASS_INTERVAL_MS = 1_000;
-/** A log's next stream waits while the end of the last is saved. If it is overwritten sooner than this, that would lose more lines. */
+/** Saving an unfinished end delays the next stream, so a log that is overwritten more often than this would lose whole lines. */
 const STREAM_LIFE_MIN_MS = 3_000;
 
 export interface DiskBufferOptions {
@@ -135,7 +135,7 @@ export class DiskBuffer {
   maySaveEnd(checkpoint: Checkpoint): boolean {
     if (this.#bytesMax === 0 || this.copies.endOf(checkpoint) > 0) return false;
     const { foundAtMs = 0 } = checkpoint;
-    const livedMs = this.#options.clock.wallMs() - foundAtMs;
+    const livedMs = Math.abs(this.#options.clock.wallMs() - foundAtMs);
     return livedMs >= STREAM_LIFE_MIN_MS && this.unfinished.of(checkpoint) !== undefined;
   }
 
@@ -153,7 +153,9 @@ export class DiskBuffer {
       await checkpoints.persisted();
       for (const { checkpoint, offset, end } of ends) {
         if (end !== undefined)
-          await this.copies.create(checkpoint, end, { disk: checkpoints.disk, offset, room });
+          await failureOf(() =>
+            this.copies.create(checkpoint, end, { disk: checkpoints.disk, offset, room }),
+          );
         room -= this.copies.diskBytesOf(checkpoint);
       }
       await this.#syncNames();
