@@ -6,7 +6,7 @@ import { O_CLOEXEC } from "./open.ts";
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
 /** `close` is that of a writer. */
-export type Cause = "open" | "read" | "write" | "close" | "close-read-only" | "rename";
+export type Cause = "open" | "read" | "write" | "close" | "close-read-only";
 
 export type InotifyEvent =
   | {
@@ -81,7 +81,6 @@ const CAUSES: ReadonlyMap<number, Cause> = new Map([
   [IN.MODIFY, "write"],
   [IN.CLOSE_WRITE, "close"],
   [IN.CLOSE_NOWRITE, "close-read-only"],
-  [IN.MOVE_SELF, "rename"],
 ]);
 const WRITERS = IN.OPEN | IN.MODIFY | IN.CLOSE_WRITE | IN.CLOSE_NOWRITE;
 const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;

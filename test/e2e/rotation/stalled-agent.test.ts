@@ -275,6 +275,18 @@ test("a container's log that Podman replaces unread at max-size is a possible lo
   assert.deepEqual([agent.lines(), agent.lostPaths()], [["0", "1", "3"], ["ctr.log"]]);
 });
 
+test("an atomic write in an entry for containers is no loss", async (t) => {
+  const agent = await start(t, { entries: [{ path: "*.json", container: "auto" }] });
+  await agent.run("for i in 1 2 3; do echo $i > .tmp-config$i; mv .tmp-config$i config.json; done");
+  assert.deepEqual(agent.losses(), []);
+});
+
+test("a short-lived log below a directory that was just renamed is a possible loss", async (t) => {
+  const agent = await start(t, { entries: [{ path: "*/log/*.log" }], before: "mkdir -p a/log" });
+  await agent.run("mv a b; echo 1 > b/log/job.log; rm b/log/job.log");
+  assert.equal(agent.losses().length, 1);
+});
+
 test("a known archive does not stand for a file whose name it is given", async (t) => {
   const agent = await start(t, { before: "echo 0 > a.log" });
   await agent.run("mv a.log a.log.1; gzip a.log.1; : > a.log", { polls: 20 });

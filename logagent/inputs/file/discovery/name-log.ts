@@ -2,7 +2,7 @@
 // It is pure: scan/name-evidence.ts compares it with the disk.
 
 import { basename, dirname, join } from "node:path";
-import { getOrCompute } from "../../../../base/memoize.ts";
+import { getOrCompute, setNewest } from "../../../../base/memoize.ts";
 import {
   formerPaths,
   isCompressedName,
@@ -14,6 +14,7 @@ import type { Hint, NameHint } from "./hints.ts";
 
 /** The default length of the kernel's queue. Only scans find the files beyond it. */
 export const TRACKED_FILES_MAX = 16_384;
+const RENAMED_FOLDERS_MAX = 16;
 
 /** Such a file is no log, even if a wide glob matches it. Keep the list in rotation/README.md the same. */
 const TEMPORARY_NAMES = [
@@ -77,6 +78,8 @@ export class NameLog {
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** By log path: the files that were renamed out of the watched directories. A new rotated name of the log may be their return. */
   readonly #departed = new Map<string, Set<TrackedFile>>();
+  /** The new paths of the directories that were renamed last, by their former paths. */
+  readonly #renamedFolders = new Map<string, string>();
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
   /** The first half of the last rename. */
@@ -108,6 +111,13 @@ export class NameLog {
   /** Whether the file was renamed from this directory to one that is not watched, and can't have come back. */
   hasLeft(file: TrackedFile, folder: string): boolean {
     return dirname(file.path) === folder && this.#departed.get(file.logPath)?.has(file) === true;
+  }
+
+  /** Where else a file may be. The watches below a renamed directory report names under its former path until the next scan. */
+  pathsAfterRenames(path: string): readonly string[] {
+    return [...this.#renamedFolders].flatMap(([from, to]) =>
+      path.startsWith(`${from}/`) ? to + path.slice(from.length) : [],
+    );
   }
 
   /** Sets the directories whose watches report every change of a name. */
@@ -239,12 +249,14 @@ export class NameLog {
     const { from = "", files = [] } = this.#renames.get(cookie) ?? {};
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
+    const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
+    if (isFolder && source !== undefined) setNewest(this.#renamedFolders, source, to, RENAMED_FOLDERS_MAX);
     // An atomic write replaces a file with its next version. But Podman rotates a log by renaming an empty file onto it.
-    const isVersion = replaced?.arrival === "renamed" || cookie === this.#atomicWrite;
-    if (replaced?.logPath === to && isVersion && !this.rules.isContainerLog(to)) this.remove(replaced);
+    const isRotation = source === `${to}.tmp` && this.rules.isContainerLog(to);
+    const isVersion = !isRotation && (replaced?.arrival === "renamed" || cookie === this.#atomicWrite);
+    if (replaced?.logPath === to && isVersion) this.remove(replaced);
     else this.#delete(to);
     const followed = files.filter((file) => this.#files.has(file));
-    const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
     if (followed.length === 0 && !isFolder) this.#track(to, "renamed", source);
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));
   }

@@ -3,7 +3,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { type Cause, type Inotify, type InotifyEvent, openInotify } from "../../../files/inotify.ts";
+import { type Inotify, type InotifyEvent, openInotify } from "../../../files/inotify.ts";
 import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { mayExist } from "../../../files/stat.ts";
@@ -341,12 +341,11 @@ export class Watcher {
         this.#followRename(folder, event);
         notify(folder, { kind: "name", path, change, isFolder, cookie });
         if (!isFolder && change !== "created") this.#unlinked(path);
-      } else this.#selfChanged(folder, event.cause);
+      } else this.#leftPath(folder);
     }
     if (event.kind === "name" && !event.isFolder) return;
     for (const folder of this.#foldersBelow.get(event.watch) ?? [])
-      if (event.kind === "self") this.#selfChanged(folder, event.cause);
-      else if (removes(event, folder)) this.#leftPath(folder);
+      if (event.kind === "self" || removes(event, folder)) this.#leftPath(folder);
     if (event.kind === "self") this.#endFileWatch(event.watch);
   }
 
@@ -358,14 +357,6 @@ export class Watcher {
       { setting: "fs.inotify.max_queued_events" },
       "inotify queue overflowed, scanning all files; a short-lived file may have been missed",
     );
-  }
-
-  /** The watches below a renamed directory get no event of their own, and would go on reporting names under their former paths. */
-  #selfChanged(folder: Folder, cause: Cause | undefined): void {
-    this.#leftPath(folder);
-    if (cause !== "rename") return;
-    for (const below of this.#folders.values())
-      if (below.watch !== undefined && below.path.startsWith(`${folder.path}/`)) this.#leftPath(below);
   }
 
   #leftPath(folder: Folder): void {

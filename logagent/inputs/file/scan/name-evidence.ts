@@ -110,11 +110,7 @@ export class NameEvidence {
     if (paths.length === 0) return;
     this.#drain();
     // A known log may have been moved there.
-    const isKnown = (path: string) => {
-      if (this.#hasCheckpoint(path)) return true;
-      const stats = this.#statOf(path);
-      return stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0;
-    };
+    const isKnown = (path: string) => this.#hasCheckpoint(path) || this.#isKnownFile(path);
     const unknown = this.#newFolders
       .belowNew(paths)
       .slice(0, TRACKED_FILES_MAX)
@@ -273,9 +269,11 @@ export class NameEvidence {
     if (this.#waitsAsCopy(file) && file.arrival === "created" && this.#isOwed(file)) return;
     // A link may have given the path to another entry, whose scan finds the file.
     const isSkipped = (this.#context.matches(path) || this.#newOwnerOf(path) !== undefined) && mayExist(path);
+    const isOpenedElsewhere =
+      !isSkipped && this.#log.pathsAfterRenames(path).some((one) => this.#isKnownFile(one));
     this.#drain();
     if (file.lastEvent !== lastEvent) return;
-    if (isSkipped) this.#log.remove(file);
+    if (isSkipped || isOpenedElsewhere) this.#log.remove(file);
     else this.#log.loseTrack(file);
   }
 
@@ -403,6 +401,11 @@ export class NameEvidence {
 
   #hasCheckpoint(path: string): boolean {
     return [...this.#context.deps.checkpoints.ofPath(path)].length > 0;
+  }
+
+  #isKnownFile(path: string): boolean {
+    const stats = this.#statOf(path);
+    return stats !== undefined && this.#context.deps.registry.checkpointsOf(stats).length > 0;
   }
 
   #statOf(path: string): BigIntStats | undefined {
