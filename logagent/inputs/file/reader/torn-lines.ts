@@ -1,4 +1,5 @@
 import { unlessSystemError } from "../../../../base/errors.ts";
+import { TAIL_BYTES } from "../../../files/hash.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { msOf } from "../../../files/times.ts";
 import { SECOND_PART } from "../../../pipeline/container/rotated-lines.ts";
@@ -52,9 +53,9 @@ export class TornLines {
       this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition: SECOND_PART });
   }
 
-  /** If the program doesn't write with `O_APPEND`, its text continues after a hole. */
+  /** If the program doesn't write with `O_APPEND`, its text continues after a hole. Only a long one has a known hash. */
   textBefore({ checkpoint, cursor }: Shipment): PipelineInput["previousFile"] {
-    return cursor.offset === 0 || isHole(cursor.tail) ? this.#textBefore.get(checkpoint) : undefined;
+    return cursor.offset < TAIL_BYTES || isHole(cursor.tail) ? this.#textBefore.get(checkpoint) : undefined;
   }
 
   /** `bytes` end at the offset `to`, which is the end of the file. A truncation may leave no copy of them. */

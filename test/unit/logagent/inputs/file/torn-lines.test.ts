@@ -17,12 +17,12 @@ const FIRST_LINE = `${"x".repeat(5000)}\n`;
 async function shipped(
   rules: object,
   halves: readonly [string, string],
-  { appends = true, encoding = "utf8" } = {},
+  { appends = true, encoding = "utf8", firstLine = FIRST_LINE } = {},
 ) {
   await using fixture = await SourceFixture.open();
   fixture.clock.wallOffsetMs = Date.now();
   const path = fixture.path("app.log");
-  const first = Buffer.from(FIRST_LINE + halves[0], encoding as BufferEncoding);
+  const first = Buffer.from(firstLine + halves[0], encoding as BufferEncoding);
   appendFileSync(path, first);
   const running = fixture.start({ path, ...rules });
   await fixture.run(running, 2_000);
@@ -44,6 +44,11 @@ suite("a line that copytruncate tears", () => {
 
   test("also if the rest follows a hole", async () =>
     assert.deepEqual(await shipped(CARDS, halves, { appends: false }), masked));
+
+  test("also if the rest follows a hole of less than a block", async () => {
+    const firstLine = `${"x".repeat(2000)}\n`;
+    assert.deepEqual(await shipped(CARDS, halves, { appends: false, firstLine }), masked);
+  });
 
   test("also in UTF-16", async () =>
     assert.deepEqual(
