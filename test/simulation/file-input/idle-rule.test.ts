@@ -73,18 +73,19 @@ for (const [verb, end] of [
   });
 }
 
-suite("a watched log that is overwritten within the hour", () => {
+suite("a watched log that a job overwrites", () => {
   const before = [...shipped, poll];
 
-  test("is no loss", () =>
+  test("is no loss within the hour", () =>
     assertHolds({ inotify: {}, ops: [...before, truncate, poll, append] }, { isLossless: true }));
 
-  test("is shipped again if the job prints the same line", async () => {
-    const run = [{ ...truncate, repeat: true }, poll, poll, ackAll, poll];
-    const scenario = { inotify: {}, ops: [...before, ...run, ...run] };
-    await assertHolds(scenario, { isLossless: true });
-    assert.equal((await simulate(scenario)).deliveries, 3);
-  });
+  for (const [name, pause] of Object.entries({ "at once": poll, "after an idle hour": hour }))
+    test(`is shipped again if the job prints the same line ${name}`, async () => {
+      const run = [pause, { ...truncate, repeat: true }, poll, poll, ackAll, poll];
+      const scenario = { inotify: {}, ops: [...before, ...run, ...run] };
+      await assertHolds(scenario, { isLossless: true });
+      assert.equal((await simulate(scenario)).deliveries, 3);
+    });
 
   test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
     const scenario = { inotify: {}, ops: [...before, append, truncate] };

@@ -38,6 +38,8 @@ import { checkPolledWrite } from "./same-size-write.ts";
 
 /** A rotated file that has not grown for this long has no bytes that a poll has missed. */
 export const ROTATE_QUIET_MS = 2_000;
+/** A larger log is not shipped again if it keeps its size, because that may be a mere `touch -m`. */
+const RESENT_BYTES_MAX = 1024 * 1024;
 
 /** Compares a polled file with its stream, and reports what has happened to it. Throws what `read` throws. */
 export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void {
@@ -294,9 +296,9 @@ function isStartedOverByJob(file: OpenFile, { deps }: SourceContext): boolean {
   );
 }
 
-/** Whether a small log that was written without growing has got a job's output again. `touch -m` looks the same, and repeats its lines. */
+/** Whether a log that was written without growing has got a job's output again. The hashes don't show changes in its middle. */
 function isRepeatedByJob(file: OpenFile, context: SourceContext): boolean {
-  if (file.size === 0 || file.size > REPEAT_BYTES_MAX || file.paddedTo !== undefined) return false;
+  if (file.size === 0 || file.size > RESENT_BYTES_MAX || file.paddedTo !== undefined) return false;
   // An append that was blocked during the poll has its event by now, but also its bytes.
   const isWritten = context.deps.registry.overwrites.isWrittenAfterSingleOpen(file) && !file.hasChanged();
   return isWritten && isStartedOverByJob(file, context);

@@ -358,12 +358,12 @@ export class Tailer {
       if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
-  /** Watches a log that has stopped growing for a job that starts it over, until the idle rule makes that needless. */
+  /** Watches a log that has stopped growing for a job that starts it over. */
   #watchForOverwrite(file: OpenFile): void {
     const { pacing, deps } = this.#context;
     const { overwrites } = deps.registry;
-    if (pacing.isPlainLog(file) && !isIdle(file.checkpoint, deps.clock.wallMs())) overwrites.watch(file);
-    else overwrites.unwatch(file);
+    if (!pacing.isPlainLog(file)) overwrites.unwatch(file);
+    else overwrites.watch(file, { isIdle: isIdle(file.checkpoint, deps.clock.wallMs()) });
   }
 
   /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */

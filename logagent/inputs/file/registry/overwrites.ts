@@ -5,6 +5,8 @@ import type { OpenFile } from "./open-file.ts";
 
 /** For one sink. */
 const WATCHES_MAX = 1_024;
+/** The idle rule covers the truncation of an idle log, so it needs a watch only for a run of the same size. */
+const IDLE_WATCHES_MAX = 256;
 /** `O_TRUNC` changes a file at once. A later change may come from a program that had the file open before. */
 const TRUNCATES_WITHIN_MS = 2_000;
 const DRAIN_EVERY_MS = 1_000;
@@ -17,9 +19,11 @@ type Activity =
   | "read"
   /** By the program that has opened it. */
   | "written"
-  /** That program has closed it. */
+  /** A second program has it open too, such as the agent's own search. */
+  | "shared"
+  /** The writer has closed it. */
   | "closed"
-  /** A second program has it open, and the event of its truncation may be yet to come. */
+  /** A second program has opened it since, and the event of its truncation may be yet to come. */
   | "reopened"
   /** Lines may have been written first, and then truncated. */
   | "unknown";
@@ -29,7 +33,8 @@ const NEXT: Readonly<Record<Activity, Partial<Record<Cause, Activity>>>> = {
   none: { open: "opened", read: "none", close: "none", "close-read-only": "none" },
   opened: { write: "written", read: "read", close: "none", "close-read-only": "none" },
   read: { read: "read", close: "none", "close-read-only": "none" },
-  written: { write: "written", read: "written", close: "closed" },
+  written: { write: "written", read: "written", open: "shared", close: "closed" },
+  shared: { read: "shared", "close-read-only": "written" },
   closed: { open: "reopened", read: "closed" },
   reopened: { read: "reopened", "close-read-only": "closed" },
   unknown: {},
@@ -64,9 +69,11 @@ export class Overwrites {
   }
 
   /** Call this for a log that is read to its end, and whose size or times will show the next write. Idempotent. */
-  watch(file: OpenFile): void {
+  watch(file: OpenFile, { isIdle }: { readonly isIdle: boolean }): void {
+    const watchesMax = isIdle ? IDLE_WATCHES_MAX : WATCHES_MAX;
+    if (this.#files.size > watchesMax) this.unwatch(file);
     const { openInotify, logger } = this.#options;
-    if (openInotify === undefined || this.#files.has(file) || this.#files.size >= WATCHES_MAX) return;
+    if (openInotify === undefined || this.#files.has(file) || this.#files.size >= watchesMax) return;
     const watched: Watched = { activity: "unknown", eventAtMs: 0 };
     this.#files.set(file, watched);
     this.#opening ??= openInotify().then(

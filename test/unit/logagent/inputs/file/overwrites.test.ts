@@ -50,6 +50,11 @@ suite("a job that overwrites a shipped log is no loss, if the kernel shows that"
       job(path);
       readFileSync(path);
     },
+    "if another program reads the log while it runs": (path: string) => {
+      const fd = openSync(path, "w");
+      readFileSync(path);
+      writeSync(fd, "next\n");
+    },
     "if it is still running": (path: string) => writeSync(openSync(path, "w"), "next\n"),
   };
   for (const [name, change] of Object.entries(cases))
@@ -66,6 +71,18 @@ suite("a log that keeps its size", () => {
     };
     const losses = await lossesAfter(again, opensBeforeTruncating ? ["the first run"] : []);
     assert.deepEqual(losses, opensBeforeTruncating ? [] : ["unknown"]);
+  });
+
+  test("is shipped again if only a line in its middle has changed", async () => {
+    const table = (state: string) => `${"row ok\n".repeat(1_000)}row ${state}\n${"row ok\n".repeat(1_000)}`;
+    const twoRuns = async (path: string, _: number, wait: () => Promise<unknown>) => {
+      writeFileSync(path, table("ok"));
+      await wait();
+      await sleep(2 * KERNEL_TICK_MS);
+      writeFileSync(path, table("no"));
+    };
+    const shipped = table("ok") + (opensBeforeTruncating ? table("no") : "");
+    await lossesAfter(twoRuns, shipped.trimEnd().split("\n"));
   });
 
   test("is not shipped again if it is touched", async () => {
