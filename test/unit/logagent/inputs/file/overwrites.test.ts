@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
   closeSync,
   ftruncateSync,
+  futimesSync,
   openSync,
   readFileSync,
   writeFileSync,
@@ -86,7 +86,14 @@ suite("a log that keeps its size", () => {
   });
 
   test("is not shipped again if it is touched", async () => {
-    await lossesAfter((path) => execFileSync("touch", [path]), []);
+    const touch = async (path: string) => {
+      await sleep(2 * KERNEL_TICK_MS);
+      const fd = openSync(path, "a");
+      const now = new Date();
+      futimesSync(fd, now, now);
+      closeSync(fd);
+    };
+    await lossesAfter(touch, []);
   });
 });
 
