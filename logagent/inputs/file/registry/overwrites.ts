@@ -19,10 +19,8 @@ type Activity =
   | "read"
   /** By the program that has opened it. */
   | "written"
-  /** A second program has it open too, such as the agent's own search. */
-  | "shared"
-  /** The writer has closed it. */
-  | "closed"
+  /** The writer has closed it, or a reader has come and gone. A further write may be a truncation after a copy. */
+  | "finished"
   /** A second program has opened it since, and the event of its truncation may be yet to come. */
   | "reopened"
   /** Lines may have been written first, and then truncated. */
@@ -33,10 +31,9 @@ const NEXT: Readonly<Record<Activity, Partial<Record<Cause, Activity>>>> = {
   none: { open: "opened", read: "none", close: "none", "close-read-only": "none" },
   opened: { write: "written", read: "read", close: "none", "close-read-only": "none" },
   read: { read: "read", close: "none", "close-read-only": "none" },
-  written: { write: "written", read: "written", open: "shared", close: "closed" },
-  shared: { read: "shared", "close-read-only": "written" },
-  closed: { open: "reopened", read: "closed" },
-  reopened: { read: "reopened", "close-read-only": "closed" },
+  written: { write: "written", read: "written", open: "reopened", close: "finished" },
+  finished: { open: "reopened", read: "finished", close: "finished" },
+  reopened: { read: "reopened", "close-read-only": "finished" },
   unknown: {},
 };
 
@@ -71,7 +68,8 @@ export class Overwrites {
   /** Call this for a log that is read to its end, and whose size or times will show the next write. Idempotent. */
   watch(file: OpenFile, { isIdle }: { readonly isIdle: boolean }): void {
     const watchesMax = isIdle ? IDLE_WATCHES_MAX : WATCHES_MAX;
-    if (this.#files.size > watchesMax) this.unwatch(file);
+    // A log that has become idle makes room for the others.
+    if (isIdle && this.#files.size > watchesMax) this.unwatch(file);
     const { openInotify, logger } = this.#options;
     if (openInotify === undefined || this.#files.has(file) || this.#files.size >= watchesMax) return;
     const watched: Watched = { activity: "unknown", eventAtMs: 0 };
@@ -107,7 +105,9 @@ export class Overwrites {
     this.#drain();
     const { activity } = watched;
     // A poll can find the truncation before the kernel reports it.
-    return activity === "opened" ? !this.#isStale(watched) : activity === "written" || activity === "closed";
+    return activity === "opened"
+      ? !this.#isStale(watched)
+      : activity === "written" || activity === "finished";
   }
 
   /** Whether the only program that has opened the file since it was read to its end has also written to it. */

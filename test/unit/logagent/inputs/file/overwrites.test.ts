@@ -52,8 +52,9 @@ suite("a job that overwrites a shipped log is no loss, if the kernel shows that"
     },
     "if another program reads the log while it runs": (path: string) => {
       const fd = openSync(path, "w");
-      readFileSync(path);
       writeSync(fd, "next\n");
+      readFileSync(path);
+      closeSync(fd);
     },
     "if it is still running": (path: string) => writeSync(openSync(path, "w"), "next\n"),
   };
@@ -82,7 +83,8 @@ suite("a log that keeps its size", () => {
       writeFileSync(path, table("no"));
     };
     const shipped = table("ok") + (opensBeforeTruncating ? table("no") : "");
-    await lossesAfter(twoRuns, shipped.trimEnd().split("\n"));
+    const losses = await lossesAfter(twoRuns, shipped.trimEnd().split("\n"));
+    assert.deepEqual(losses, opensBeforeTruncating ? [] : ["unknown", "unknown"]);
   });
 
   test("is not shipped again if it is touched", async () => {
@@ -93,7 +95,8 @@ suite("a log that keeps its size", () => {
       futimesSync(fd, now, now);
       closeSync(fd);
     };
-    await lossesAfter(touch, []);
+    // The entry is polled, so no watch rules out a write through `mmap`.
+    assert.deepEqual(await lossesAfter(touch, []), ["unknown"]);
   });
 });
 
@@ -129,6 +132,13 @@ suite("an overwrite is a possible loss", () => {
       await wait();
       writeSync(fd, "unread\n");
       ftruncateSync(fd);
+      writeSync(fd, "next\n");
+    },
+    "if a script opens it, copies it through a second open, and truncates it": (path: string, fd: number) => {
+      const script = openSync(path, "r+");
+      writeSync(fd, "unread\n");
+      readFileSync(path);
+      ftruncateSync(script);
       writeSync(fd, "next\n");
     },
     "if a line is written while copytruncate has the log open": (path: string, fd: number) => {
