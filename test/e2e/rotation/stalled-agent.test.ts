@@ -281,6 +281,13 @@ test("an atomic write in an entry for containers is no loss", async (t) => {
   assert.deepEqual(agent.losses(), []);
 });
 
+for (const renames of ["mv a b; mv b c", "mv a t; mv z a; mv t c"])
+  test(`a new log is no loss right after ${renames}`, async (t) => {
+    const agent = await start(t, { entries: [{ path: "*/log/*.log" }], before: "mkdir -p a/log z/log" });
+    await agent.run(`${renames}; echo 1 > c/log/job.log`, { polls: 25 });
+    assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+  });
+
 test("a short-lived log below a directory that was just renamed is a possible loss", async (t) => {
   const agent = await start(t, { entries: [{ path: "*/log/*.log" }], before: "mkdir -p a/log" });
   await agent.run("mv a b; echo 1 > b/log/job.log; rm b/log/job.log");

@@ -2,7 +2,7 @@
 // It is pure: scan/name-evidence.ts compares it with the disk.
 
 import { basename, dirname, join } from "node:path";
-import { getOrCompute, setNewest } from "../../../../base/memoize.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import {
   formerPaths,
   isCompressedName,
@@ -14,7 +14,7 @@ import type { Hint, NameHint } from "./hints.ts";
 
 /** The default length of the kernel's queue. Only scans find the files beyond it. */
 export const TRACKED_FILES_MAX = 16_384;
-const RENAMED_FOLDERS_MAX = 16;
+const RENAMED_FOLDERS_MAX = 256;
 
 /** Such a file is no log, even if a wide glob matches it. Keep the list in rotation/README.md the same. */
 const TEMPORARY_NAMES = [
@@ -78,8 +78,8 @@ export class NameLog {
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** By log path: the files that were renamed out of the watched directories. A new rotated name of the log may be their return. */
   readonly #departed = new Map<string, Set<TrackedFile>>();
-  /** The new paths of the directories that were renamed last, by their former paths. */
-  readonly #renamedFolders = new Map<string, string>();
+  /** The last renames of directories, oldest first. */
+  readonly #renamedFolders: { readonly from: string; readonly to: string }[] = [];
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
   /** The first half of the last rename. */
@@ -115,9 +115,14 @@ export class NameLog {
 
   /** Where else a file may be. The watches below a renamed directory report names under its former path until the next scan. */
   pathsAfterRenames(path: string): readonly string[] {
-    return [...this.#renamedFolders].flatMap(([from, to]) =>
-      path.startsWith(`${from}/`) ? to + path.slice(from.length) : [],
-    );
+    // Each directory that had the path may be the one, and follows its own renames.
+    let paths: readonly string[] = [];
+    for (const { from, to } of this.#renamedFolders) {
+      const isBelow = (one: string) => one.startsWith(`${from}/`);
+      const before = isBelow(path) && !paths.includes(path) ? [...paths, path] : paths;
+      paths = before.map((one) => (isBelow(one) ? to + one.slice(from.length) : one));
+    }
+    return paths;
   }
 
   /** Sets the directories whose watches report every change of a name. */
@@ -250,7 +255,8 @@ export class NameLog {
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
     const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
-    if (isFolder && source !== undefined) setNewest(this.#renamedFolders, source, to, RENAMED_FOLDERS_MAX);
+    if (isFolder && source !== undefined) this.#renamedFolders.push({ from: source, to });
+    if (this.#renamedFolders.length > RENAMED_FOLDERS_MAX) this.#renamedFolders.shift();
     // An atomic write replaces a file with its next version. But Podman rotates a log by renaming an empty file onto it.
     const isRotation = source === `${to}.tmp` && this.rules.isContainerLog(to);
     const isVersion = !isRotation && (replaced?.arrival === "renamed" || cookie === this.#atomicWrite);
