@@ -101,6 +101,17 @@ inNamespace(import.meta.filename, () => {
     assert.equal(fixture.checkpoints.newestLosses.length, 1);
   });
 
+  test("so is one by a program that exits before the next search", async (t) => {
+    const { run, fixture } = await start(t, "mkdir -p a/b; echo 1 > a/b/app.log");
+    const fd = openSync(fixture.path("a/b/app.log"), "a");
+    await run("mount -t tmpfs none a/b");
+    while ([...fixture.registry.files].length > 0) await run(":");
+    writeSync(fd, "2\n");
+    closeSync(fd);
+    for (let seconds = 0; seconds < 15; seconds += 1.25) await run(":");
+    assert.equal(fixture.checkpoints.newestLosses.length, 1);
+  });
+
   test("a log that a mount has hidden for a while is no loss", async (t) => {
     const { run, fixture } = await start(t, "mkdir -p a/b; echo 1 > a/b/app.log");
     await run("mount -t tmpfs none a/b");

@@ -70,7 +70,8 @@ export class RotatedWriters {
     if (known?.isGone === true) this.#endWriter(known);
     if (known !== undefined) Object.assign(known, { checkpoint, path, isGone: false, sharing: undefined });
     if (known !== undefined || openInotify === undefined || this.#byKey.size >= WATCHES_MAX) return;
-    const watched = { key, checkpoint, path, isGone: false, hasWriter: false };
+    const isHidden = file !== undefined && file.statAt(path) === undefined;
+    const watched = { key, checkpoint, path, isGone: isHidden, hasWriter: false };
     this.#byKey.set(key, watched);
     this.#opening ??= openInotify().then(
       (inotify) => {
