@@ -400,10 +400,21 @@ class Walk {
 
   /** A directory, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
   #isExcluded(folder: string, entry: Entry, isLast: boolean): boolean {
-    if (isClosedLostAndFound(folder, entry)) return true;
+    if (entry.name === "lost+found" && this.#isReserved(child(folder, entry.name))) return true;
     if (this.#excluded === undefined && this.#skips === undefined) return false;
     const path = child(folder, entry.name);
     return isLast && !entry.isDirectory() ? this.#isLeftOut(path) : this.#excluded?.hasAllIn(path) === true;
+  }
+
+  /** `mkfs` makes `lost+found` for root alone, and no program logs to it. So it is no problem that the agent may not read it. */
+  #isReserved(path: string): boolean {
+    if (this.#mounts.refusalBehind(path) !== undefined) return false;
+    try {
+      readdirSync(path);
+      return false;
+    } catch (error) {
+      return errorCode(error) === "EACCES";
+    }
   }
 
   #isLeftOut(path: string): boolean {
@@ -464,10 +475,4 @@ function isInvalidUtf8(entry: Entry, path: string): boolean {
 
 function child(folder: string, name: string): string {
   return folder === "/" ? `/${name}` : `${folder}/${name}`;
-}
-
-/** `mkfs` makes this directory for root alone, and no program logs to it. So it is no problem that the agent can't read it. */
-function isClosedLostAndFound(folder: string, entry: Entry): boolean {
-  if (entry.name !== "lost+found" || !entry.isDirectory()) return false;
-  return unlessSystemError(() => readdirSync(child(folder, entry.name))) === undefined;
 }

@@ -124,20 +124,24 @@ suite("a new file that the agent has no permission to open", () => {
   });
 });
 
-test("an unreadable lost+found is no problem, unlike any other directory", async ({ mock }) => {
-  await using fixture = await SourceFixture.open();
-  const denied = ["lost+found", "private"].map((name) => fixture.path(name));
-  for (const folder of denied) mkdirSync(folder);
-  const { readdirSync } = fs;
-  const listing = mock.method(fs, "readdirSync", (...args: Parameters<typeof readdirSync>) => {
-    if (denied.includes(`${args[0]}`)) throw new CodedError("EACCES", "permission denied");
-    return readdirSync(...args);
+for (const [name, code, isProblem] of [
+  ["lost+found", "EACCES", false],
+  ["lost+found", "EIO", true],
+  ["private", "EACCES", true],
+] as const)
+  test(`${code} for the directory ${name} is ${isProblem ? "a" : "no"} problem`, async ({ mock }) => {
+    await using fixture = await SourceFixture.open();
+    const folder = fixture.path(name);
+    mkdirSync(folder);
+    const { readdirSync } = fs;
+    const listing = mock.method(fs, "readdirSync", (...args: Parameters<typeof readdirSync>) => {
+      if (args[0] === folder) throw new CodedError(code, "cannot list");
+      return readdirSync(...args);
+    });
+    syncBuiltinESMExports();
+    const options = { signal: new AbortController().signal, mounts: fixture.scans.mounts };
+    const { problems, folders } = await findFiles(compileGlob(fixture.path("*/*.log")), options);
+    listing.mock.restore();
+    syncBuiltinESMExports();
+    assert.deepEqual([problems.length, [...folders].includes(folder)], [isProblem ? 1 : 0, isProblem]);
   });
-  syncBuiltinESMExports();
-  const options = { signal: new AbortController().signal, mounts: fixture.scans.mounts };
-  const { problems, folders } = await findFiles(compileGlob(fixture.path("*/*.log")), options);
-  listing.mock.restore();
-  syncBuiltinESMExports();
-  assert.deepEqual([problems.length, [...folders].filter((one) => one.includes("lost+found"))], [1, []]);
-  assert.match(JSON.stringify(problems), /private/);
-});
