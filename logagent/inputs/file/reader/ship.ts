@@ -203,10 +203,10 @@ async function shipChunk(
   if (permit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
   if (isAtEnd && file.stream === stream) {
-    const { unfinished } = context.deps.registry.buffer;
+    const { ends } = context.deps.registry.buffer;
     // Half of a container's row can't be parsed, so the rules would not find a secret in it.
-    if (context.pacing.isPlainLog(file)) unfinished.note(file, chunk.bytes.subarray(0, end), base);
-    else unfinished.delete(checkpoint.id);
+    if (context.pacing.isPlainLog(file)) ends.note(file, chunk.bytes.subarray(0, end), base);
+    else ends.delete(checkpoint.id);
   }
   // The next shipment has the settings for the rest.
   if (end < read.end) return until === settingsUntil ? "stopped" : "more";

@@ -13,7 +13,7 @@ import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-stor
 import { BufferFolder } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
-import { UnfinishedEnds } from "./unfinished-ends.ts";
+import { UnshippedEnds } from "./unshipped-ends.ts";
 
 /** Bytes are copied once they have waited this long for the sink. A healthy sink acknowledges them sooner. */
 const BUFFER_AFTER_MS = 3_000;
@@ -57,7 +57,7 @@ interface Wait {
  */
 export class DiskBuffer {
   readonly copies: BufferFolder;
-  readonly unfinished = new UnfinishedEnds();
+  readonly ends = new UnshippedEnds();
   #bytesMax: number;
   readonly #options: Omit<DiskBufferOptions, "bytesMax">;
   readonly #waiting = new Map<OpenFile, Wait>();
@@ -136,7 +136,7 @@ export class DiskBuffer {
     if (this.#bytesMax === 0 || this.copies.endOf(checkpoint) > 0) return false;
     const { foundAtMs = 0 } = checkpoint;
     const livedMs = Math.abs(this.#options.clock.wallMs() - foundAtMs);
-    return livedMs >= STREAM_LIFE_MIN_MS && this.unfinished.of(checkpoint) !== undefined;
+    return livedMs >= STREAM_LIFE_MIN_MS && this.ends.of(checkpoint) !== undefined;
   }
 
   /** Makes copies of truncated streams from their unfinished ends. If that fails, a stream has no copy, and its end is lost. */
@@ -145,9 +145,9 @@ export class DiskBuffer {
     const ends = truncated.map((one) => ({
       checkpoint: one,
       offset: one.offset,
-      end: this.unfinished.of(one),
+      end: this.ends.of(one),
     }));
-    for (const { id } of truncated) this.unfinished.delete(id);
+    for (const { id } of truncated) this.ends.delete(id);
     await failureOf(async () => {
       let { room } = await this.#room();
       await checkpoints.persisted();

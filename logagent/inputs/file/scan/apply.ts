@@ -229,7 +229,7 @@ function preferOwnCopies(findings: Findings, streams: Streams): void {
 }
 
 /** A truncated stream that has no copy continues with the unfinished line that the agent has read. Rejects with the signal's reason. */
-export async function applyUnfinishedEnds(
+export async function applyUnshippedEnds(
   findings: Findings,
   context: SourceContext,
   options: Abortable,

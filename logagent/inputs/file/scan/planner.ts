@@ -29,7 +29,7 @@ import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
-import { applyCandidates, applyLocations, applyUnfinishedEnds, forgetBinaries } from "./apply.ts";
+import { applyCandidates, applyLocations, applyUnshippedEnds, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { moveToMatchedPaths, OwnFileLinks, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
@@ -360,7 +360,7 @@ export class ScanPlanner {
     if (archives !== undefined)
       findings.candidates = findings.candidates.filter((one) => archives.leavesToSearch(one));
     applyCandidates(findings, this.#streams);
-    await applyUnfinishedEnds(findings, this.#context, options);
+    await applyUnshippedEnds(findings, this.#context, options);
     await archives?.apply(findings, options);
     if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);

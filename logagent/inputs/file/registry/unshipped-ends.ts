@@ -6,10 +6,10 @@ import { HEAD_BYTES, type HeadAndRest } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 
 /** The memory for all files of a sink. The ends that were read longest ago are dropped first. */
-const UNFINISHED_BYTES_MAX = 4 * 1024 * 1024;
+const ENDS_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Latin-1 strings, because a small buffer would keep its whole pool alive. */
-interface UnfinishedEnd {
+interface UnshippedEnd {
   readonly head: string;
   readonly from: number;
   readonly rest: string;
@@ -20,9 +20,9 @@ interface UnfinishedEnd {
  * The last line or record of each active file, while the agent waits for its rest. If the file is truncated instead, as by
  * `curl > log`, these bytes exist nowhere else.
  */
-export class UnfinishedEnds {
+export class UnshippedEnds {
   /** By checkpoint ID, oldest first. */
-  readonly #ends = new Map<string, UnfinishedEnd>();
+  readonly #ends = new Map<string, UnshippedEnd>();
   #bytes = 0;
 
   /** Call this when a file is read to its end. `bytes` start at `base`, and include the known bytes before the cursor. */
@@ -41,7 +41,7 @@ export class UnfinishedEnds {
     this.#ends.set(checkpoint.id, { head, from, rest, mtimeMs });
     this.#bytes += head.length + rest.length;
     for (const id of this.#ends.keys()) {
-      if (this.#bytes <= UNFINISHED_BYTES_MAX) return;
+      if (this.#bytes <= ENDS_BYTES_MAX) return;
       this.delete(id);
     }
   }
