@@ -2,6 +2,7 @@
 import { constants as fsConstants } from "node:fs";
 import { constants } from "node:os";
 import { O_CLOEXEC } from "./open.ts";
+import { pollReadable } from "./readable.ts";
 
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
@@ -101,9 +102,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
   const fd: number = libc.func("int inotify_init1(int)")(fsConstants.O_NONBLOCK | O_CLOEXEC);
   if (fd < 0) throw new Error(`inotify_init1 failed with errno ${koffi.errno()}`);
   const buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
-  const poll = koffi.node.poll(fd, { readable: true }, () => undefined);
-  poll.stop();
-  poll.unref();
+  const poll = pollReadable(koffi, fd);
 
   function add(path: string, mask: number): Added {
     const watch: number = addWatch(fd, path, mask >>> 0);
@@ -128,7 +127,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
       }
       return events;
     },
-    listen: (onReadable) => (onReadable ? poll.start({ readable: true }, onReadable) : poll.stop()),
+    listen: poll.listen,
     close() {
       poll.close();
       libc.func("int close(int)")(fd);

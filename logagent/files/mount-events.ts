@@ -3,6 +3,7 @@ import { closeSync, openSync } from "node:fs";
 import type { Clock } from "../../base/async/clock.ts";
 import { changedMountPoints, MOUNT_INFO, type MountTable } from "./mounts.ts";
 import { O_CLOEXEC } from "./open.ts";
+import { pollReadable } from "./readable.ts";
 
 /** A Kubernetes node has many mounts, and changes several for each pod. So the table is reread at most this often. */
 const PAUSE_MS = 100;
@@ -35,20 +36,20 @@ export async function watchMounts(
   // The table is readable from the start, which counts as an edge.
   wait(epoll, event, 1, 0);
   let text = mounts.reread();
-  const poll = koffi.node.poll(epoll, { readable: true }, onReadable);
+  const poll = pollReadable(koffi, epoll);
   opened.defer(() => poll.close());
-  poll.unref();
+  poll.listen(onReadable);
   const resources = opened.move();
 
   /** It is async, because koffi would swallow an exception. */
   async function onReadable(): Promise<void> {
-    poll.stop();
+    poll.listen(undefined);
     wait(epoll, event, 1, 0);
     const before = text;
     text = mounts.reread();
     onChange(changedMountPoints(before, text));
     await clock.sleep(PAUSE_MS);
-    if (!resources.disposed) poll.start({ readable: true }, onReadable);
+    if (!resources.disposed) poll.listen(onReadable);
   }
 
   return resources;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import {
   appendFileSync,
   closeSync,
@@ -13,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { join, relative, resolve } from "node:path";
 import process from "node:process";
 import { type TestContext, test } from "node:test";
 import { pino } from "pino";
@@ -259,6 +260,23 @@ test("large targets share one limit on directories, which leaves a small target 
   assert.deepEqual([first!.settle(), second!.settle(), small!.settle()], [OWN_FOLDERS_MAX, 1_800, 1_000]);
   watcher.forget(second!.target);
   assert.equal(first!.settle(), 1_800);
+  for (const { target } of [first!, small!]) watcher.forget(target);
+});
+
+test("a process that exits with unread events keeps its exit code", async (context) => {
+  const { folder } = await watched(context);
+  const script = `
+    const { openInotify } = await import(process.argv[1]);
+    const inotify = await openInotify();
+    inotify.watchNames(".");
+    inotify.listen(() => undefined);
+    process.exitCode = 3;
+    process.on("exit", () => process.getBuiltinModule("node:fs").mkdirSync("new"));`;
+  const module = resolve("logagent/files/inotify.ts");
+  const { status } = spawnSync(process.execPath, ["--input-type=module", "-e", script, module], {
+    cwd: folder,
+  });
+  assert.equal(status, 3);
 });
 
 test("the end of more watches than the kernel's default queue holds is no overflow [slow]", async (context) => {
