@@ -299,7 +299,7 @@ export const agentConfigSchema = z
           .min(0)
           .default(1024 ** 3)
           .describe(
-            "Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart, and the unfinished last line of a truncated log. It never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can read them. 0 turns it off. Lowering it deletes nothing. Files on NFS are not copied, because they keep a hidden name while they are open.",
+            "Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart, and those of a small log that a job overwrites. It never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can read them. 0 turns it off. Lowering it deletes nothing. Files on NFS are not copied, because they keep a hidden name while they are open.",
           ),
         maxHeldBytes: z
           .int()

@@ -362,7 +362,7 @@ memory:
 # Log files that are deleted before they are fully shipped. The agent rereads these options at `SIGHUP`.
 deletedFiles:
   # Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart, and
-  # the unfinished last line of a truncated log. It never takes more than half of the free space of `dataDir`. Its lines
+  # those of a small log that a job overwrites. It never takes more than half of the free space of `dataDir`. Its lines
   # are not redacted, and only the agent's user can read them. 0 turns it off. Lowering it deletes nothing. Files on NFS
   # are not copied, because they keep a hidden name while they are open.
   # integer, at least 0 [LOGAGENT_DELETED_FILES_MAX_BUFFER_BYTES]

@@ -5,7 +5,7 @@ import { Streams } from "../../../logagent/inputs/file/task/streams.ts";
 import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { idleScenarioOf } from "./plan.ts";
+import { idleScenarioOf, jobScenarioOf } from "./plan.ts";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
@@ -87,6 +87,24 @@ suite("a watched log that a job overwrites", () => {
       assert.equal((await simulate(scenario)).deliveries, 3);
     });
 
+  const quiet = times(4, { op: "poll", ms: 1_000 });
+  const inOutage = {
+    "": [],
+    ", with a restart": [stop, { op: "start" }],
+    ", with a crash": [{ op: "crash" }, { op: "start" }],
+  } as const;
+  for (const [name, between] of Object.entries(inOutage))
+    for (const [kind, run] of Object.entries({
+      "new lines": [truncate, poll, append],
+      "the same line": [{ ...truncate, repeat: true }],
+      "an unfinished last line": [truncate, poll, append, { ...append, text: "ok" }],
+    }))
+      test(`loses no run of ${kind} while the sink acknowledges nothing${name}`, () => {
+        const runs = times(3, ...run, ...quiet);
+        const ops = [...before, { op: "brokers down" } as const, ...runs, ...between, ...quiet, ...runs];
+        return assertHolds({ inotify: {}, ops: [...ops, truncate, ...quiet] }, { isLossless: true });
+      });
+
   test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
     const scenario = { inotify: {}, ops: [...before, append, truncate] };
     await assertHolds(scenario);
@@ -149,3 +167,11 @@ suite("the idle rule", () => {
       assert.ok(used.includes("lines written to an idle log just before it is deleted or overwritten"));
     });
 });
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  test(`jobs that overwrite their logs during outages keep the invariants for ${SEEDS} seeds, ${delivery} [slow]`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await simulate(jobScenarioOf(seed, delivery));
+      if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+    }
+  });

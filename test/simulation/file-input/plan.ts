@@ -1,6 +1,7 @@
 // Generates the scenario of a seed.
+
 import { Rng } from "../shared/rng.ts";
-import { dateOf, SYMLINK } from "./file-operations.ts";
+import { DEFAULT_LOG, dateOf, SYMLINK } from "./file-operations.ts";
 import {
   DEFAULTS,
   ENOUGH,
@@ -205,6 +206,24 @@ export function idleScenarioOf(seed: number, delivery: Settings["delivery"]): Sc
     ];
   });
   return withinSupportedConditions({ ...scenario, ops });
+}
+
+/** The ordinary scenario of a seed, in which a job also overwrites some logs during outages. Half of the seeds have inotify. */
+export function jobScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = ordinaryScenarioOf(seed, delivery);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  const pause = () => Array.from({ length: 2 + rng.below(4) }, (): Operation => ({ op: "poll", ms: 1_000 }));
+  const ops = scenario.ops.flatMap((op): Operation[] => {
+    if (op.op !== "append" || rng.chance(0.6)) return [op];
+    const run = (): Operation[] => [
+      { op: "truncate", log: op.log ?? DEFAULT_LOG },
+      { op: "poll" },
+      op,
+      ...pause(),
+    ];
+    return [{ op: "brokers down" }, op, ...pause(), ...run(), ...run()];
+  });
+  return withinSupportedConditions({ ...scenario, ops, ...(seed % 4 < 2 && { inotify: {} }) });
 }
 
 /** The supported scenario of a seed, rotated by `cp a.log a.log.1; : > a.log`. Half of the seeds have inotify. */

@@ -4,6 +4,7 @@ import { invariantOf } from "../../support/simulation/violation.ts";
 import {
   catchAllScenarioOf,
   idleScenarioOf,
+  jobScenarioOf,
   linkedScenarioOf,
   ordinaryScenarioOf,
   scenarioOf,
@@ -48,6 +49,8 @@ const { values } = parseArgs({
     "catch-all": { type: "boolean", default: false },
     /** The same for the targets of another entry's symlink. */
     linked: { type: "boolean", default: false },
+    /** Ordinary histories in which a job overwrites its log during an outage. */
+    jobs: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -67,7 +70,17 @@ const NO_TOTAL = {
 
 const delivery = parseDelivery(values.delivery);
 const variant = (
-  ["watched", "catch-all", "linked", "scripted", "idle", "unreadable", "ordinary", "supported"] as const
+  [
+    "watched",
+    "catch-all",
+    "linked",
+    "jobs",
+    "scripted",
+    "idle",
+    "unreadable",
+    "ordinary",
+    "supported",
+  ] as const
 ).find((name) => values[name]);
 const totalPath =
   values.total ??
@@ -78,6 +91,7 @@ const generate = variant
       watched: watchedScenarioOf,
       "catch-all": catchAllScenarioOf,
       linked: linkedScenarioOf,
+      jobs: jobScenarioOf,
       scripted: scriptedScenarioOf,
       idle: idleScenarioOf,
       ordinary: ordinaryScenarioOf,

@@ -205,7 +205,7 @@ async function shipChunk(
   if (isAtEnd && file.stream === stream) {
     const { ends } = context.deps.registry.buffer;
     // Half of a container's row can't be parsed, so the rules would not find a secret in it.
-    if (context.pacing.isPlainLog(file)) ends.note(file, chunk.bytes.subarray(0, end), base);
+    if (context.pacing.isPlainLog(file)) ends.noteUnfinished(file, chunk.bytes.subarray(0, end), base);
     else ends.delete(checkpoint.id);
   }
   // The next shipment has the settings for the rest.

@@ -44,6 +44,8 @@ export const READ_RETRY_MS = 1_000;
 export const READ_RETRY_MAX_MS = 30_000;
 /** A task is crowded while one round of polls finds new bytes in this many files that are read at once. */
 export const CROWD_FILES_MIN = 16;
+/** A healthy sink has acknowledged a job's output by the time that its log has not grown for this long. */
+const BACKLOG_AFTER_MS = 2_000;
 /** The prefix of the subject of a read problem. */
 export const ABOUT_READ = "read of ";
 
@@ -207,8 +209,11 @@ export class Tailer {
       else if (isReadable) this.#advance(file, nowMs);
       else if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
       if (!file.stream.isOpen) return;
-      if (file.hasUnread || file.stream.shipment !== undefined) return;
-      if (file.showsChanges) this.#watchForOverwrite(file);
+      const keepsBacklog = isReadable && this.#keepsBacklog(file, nowMs);
+      if (keepsBacklog) this.#context.deps.registry.buffer.ends.noteBacklog(file);
+      const isRead = !file.hasUnread && file.stream.shipment === undefined;
+      if (file.showsChanges && (isRead || keepsBacklog)) this.#watchForOverwrite(file);
+      if (!isRead) return;
       this.#leaveToSweeps(file, nowMs);
     }
   }
@@ -359,6 +364,13 @@ export class Tailer {
   }
 
   /** Watches a log that has stopped growing for a job that starts it over. */
+  /** Whether a job's output still waits for the sink, so that the next run would destroy it. */
+  #keepsBacklog(file: OpenFile, nowMs: number): boolean {
+    const { checkpoint, size, grownAtMs } = file;
+    if (checkpoint.followsTruncation !== true || nowMs - grownAtMs < BACKLOG_AFTER_MS) return false;
+    return checkpoint.offset < size && file.showsChanges && this.#context.pacing.isPlainLog(file);
+  }
+
   #watchForOverwrite(file: OpenFile): void {
     const { pacing, deps } = this.#context;
     const { overwrites } = deps.registry;

@@ -19,7 +19,7 @@ import { UnshippedEnds } from "./unshipped-ends.ts";
 const BUFFER_AFTER_MS = 3_000;
 /** The time between two passes over the waiting files. */
 const PASS_INTERVAL_MS = 1_000;
-/** Saving an unfinished end delays the next stream, so a log that is overwritten more often than this would lose whole lines. */
+/** Saving an end delays the next stream, so a log that is overwritten more often than this would lose whole lines. */
 const STREAM_LIFE_MIN_MS = 3_000;
 
 export interface DiskBufferOptions {
@@ -139,7 +139,7 @@ export class DiskBuffer {
     return livedMs >= STREAM_LIFE_MIN_MS && this.ends.of(checkpoint) !== undefined;
   }
 
-  /** Makes copies of truncated streams from their unfinished ends. If that fails, a stream has no copy, and its end is lost. */
+  /** Makes copies of truncated streams from their ends in memory. If that fails, a stream has no copy, and its end is lost. */
   async saveEnds(truncated: readonly Checkpoint[]): Promise<void> {
     const { checkpoints } = this.#options;
     const ends = truncated.map((one) => ({

@@ -228,7 +228,7 @@ function preferOwnCopies(findings: Findings, streams: Streams): void {
   }
 }
 
-/** A truncated stream that has no copy continues with the unfinished line that the agent has read. Rejects with the signal's reason. */
+/** A truncated stream that has no copy continues with the end that the agent has in memory. Rejects with the signal's reason. */
 export async function applyUnshippedEnds(
   findings: Findings,
   context: SourceContext,
