@@ -96,17 +96,20 @@ export function checkModes(
   ];
 }
 
+/** For names, for closed rotated files, and for logs that a job overwrites. */
+const INOTIFY_INSTANCES = 3;
+
 /** Without inotify the agent polls, which adds latency and widens the window for a truncation. */
 export function checkInotify(facts: InotifyFacts, watches: number, { user }: Target): readonly Finding[] {
   const needs = [
-    { ...facts.instances, what: "instances", needed: Math.min(1, watches) },
+    { ...facts.instances, what: "instances", needed: watches === 0 ? 0 : INOTIFY_INSTANCES },
     { ...facts.watches, what: "watches", needed: watches },
   ];
   const problems = needs.flatMap(({ name, max, used, what, needed }) => {
     if (needed === 0 || used + needed <= max) return [];
     const setting = `${name}=${2 * Math.max(max, used + needed)}`;
     return warning(
-      `user ${user} has ${Math.max(0, max - used)} of ${max} ${what} left, but the agent needs ${needed}; it falls back to polling, which adds latency`,
+      `user ${user} has ${Math.max(0, max - used)} of ${max} ${what} left, but the agent needs ${needed}; it falls back to polling, which adds latency and misses some losses`,
       {
         commands: [
           command("sysctl", "-w", setting),

@@ -49,6 +49,9 @@ inNamespace(import.meta.filename, () => {
     assert.equal(raise, "sysctl -w user.max_inotify_watches=106");
     await fixture.sh([`${raise}`]);
     (await fixture.doctor()).all("ok", "inotify");
+    writeFileSync("/proc/sys/user/max_inotify_instances", "2");
+    (await fixture.doctor()).has("inotify", "warning", /2 of 2 instances left, but the agent needs 3/);
+    writeFileSync("/proc/sys/user/max_inotify_instances", "128");
   });
 
   test("logagent doctor reports unreadable rotated files, unless they are shipped or predate the agent", async () => {
