@@ -288,6 +288,14 @@ for (const renames of ["mv a b; mv b c", "mv a t; mv z a; mv t c"])
     assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
   });
 
+test("an earlier rename of a directory does not excuse a log that leaves with the next one", async (t) => {
+  const before = "mkdir -p cur/log; echo 1 > cur/log/job.log";
+  const agent = await start(t, { entries: [{ path: "*/log/*.log" }], before });
+  await agent.run("mv cur run1; mkdir -p cur/log", { polls: 25 });
+  await agent.run("mv cur .run2; echo 2 > .run2/log/job.log", { polls: 25 });
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["cur/log/job.log"]]);
+});
+
 test("a short-lived log below a directory that was just renamed is a possible loss", async (t) => {
   const agent = await start(t, { entries: [{ path: "*/log/*.log" }], before: "mkdir -p a/log" });
   await agent.run("mv a b; echo 1 > b/log/job.log; rm b/log/job.log");

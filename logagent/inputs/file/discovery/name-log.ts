@@ -57,6 +57,12 @@ export interface TrackedFile {
   lastEvent: number;
 }
 
+interface RenamedFolder {
+  readonly from: string;
+  readonly to: string;
+  readonly event: number;
+}
+
 export interface PathRules {
   isLog(path: string): boolean;
   isContainerLog(path: string): boolean;
@@ -79,7 +85,7 @@ export class NameLog {
   /** By log path: the files that were renamed out of the watched directories. A new rotated name of the log may be their return. */
   readonly #departed = new Map<string, Set<TrackedFile>>();
   /** The last renames of directories, oldest first. */
-  readonly #renamedFolders: { readonly from: string; readonly to: string }[] = [];
+  readonly #renamedFolders: RenamedFolder[] = [];
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
   /** The first half of the last rename. */
@@ -195,8 +201,12 @@ export class NameLog {
     file.state = "unsure";
   }
 
-  /** Forgets the renames and the archives of removed files. */
-  prune(): void {
+  /** Forgets the renames and the archives of removed files, and the renames of directories up to the event `scannedEvents`. */
+  prune(scannedEvents: number): void {
+    const isNeeded = ({ from, event }: RenamedFolder) =>
+      event > scannedEvents || this.#byPath.keys().some((path) => path.startsWith(`${from}/`));
+    const firstNeeded = this.#renamedFolders.findIndex(isNeeded);
+    this.#renamedFolders.splice(0, firstNeeded < 0 ? RENAMED_FOLDERS_MAX : firstNeeded);
     for (const index of [this.#byOwnArchive, this.#byArchiveSource])
       for (const [path, file] of index) if (!this.#files.has(file)) index.delete(path);
     for (const [cookie, { files }] of this.#renames)
@@ -255,7 +265,7 @@ export class NameLog {
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
     const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
-    if (isFolder && source !== undefined) this.#renamedFolders.push({ from: source, to });
+    if (isFolder && source !== undefined) this.#renamedFolders.push({ from: source, to, event: this.events });
     if (this.#renamedFolders.length > RENAMED_FOLDERS_MAX) this.#renamedFolders.shift();
     // An atomic write replaces a file with its next version. But Podman rotates a log by renaming an empty file onto it.
     const isRotation = source === `${to}.tmp` && this.rules.isContainerLog(to);

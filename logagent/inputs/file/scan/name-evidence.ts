@@ -157,7 +157,7 @@ export class NameEvidence {
     // A covered file that is still "named" waits as a possible copy.
     const isNotFound = (file: TrackedFile) => hasSearched && isCovered(file) && file.state !== "named";
     this.#reportMissed((file) => file.state === "deleted" || isNotFound(file));
-    log.prune();
+    log.prune(this.#scannedEvents);
     if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
   }
 
