@@ -134,6 +134,13 @@ suite("an overwrite is a possible loss", () => {
       ftruncateSync(fd);
       writeSync(fd, "next\n");
     },
+    "if another program reads the log between the job's open and its write, which looks like the next case": (
+      path: string,
+    ) => {
+      const fd = openSync(path, "w");
+      readFileSync(path);
+      writeSync(fd, "next\n");
+    },
     "if a script opens it, copies it through a second open, and truncates it": (path: string, fd: number) => {
       const script = openSync(path, "r+");
       writeSync(fd, "unread\n");
