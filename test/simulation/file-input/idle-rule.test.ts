@@ -105,6 +105,14 @@ suite("a watched log that a job overwrites", () => {
         return assertHolds({ inotify: {}, ops: [...ops, truncate, ...quiet] }, { isLossless: true });
       });
 
+  test("ships its saved runs without a poll's delay for each", async () => {
+    const outage = [{ op: "brokers down" } as const, ...times(20, truncate, poll, append, ...quiet)];
+    const ops = [...before, ...outage, { op: "brokers up" } as const, ...times(8, poll), stop];
+    const { transcript } = await simulate({ inotify: {}, ops });
+    const untilStop = transcript.slice(0, transcript.indexOf(JSON.stringify(stop)));
+    assert.equal(untilStop.filter((line) => /^\s*sent /.test(line)).length, 21, transcript.join("\n"));
+  });
+
   test("gets a loss record if it was written first, and the oracle insists on that", async (t) => {
     const scenario = { inotify: {}, ops: [...before, append, truncate] };
     await assertHolds(scenario);

@@ -44,7 +44,7 @@ export const READ_RETRY_MS = 1_000;
 export const READ_RETRY_MAX_MS = 30_000;
 /** A task is crowded while one round of polls finds new bytes in this many files that are read at once. */
 export const CROWD_FILES_MIN = 16;
-/** A healthy sink has acknowledged a job's output by the time that its log has not grown for this long. */
+/** A job's output is kept in memory once its log has not grown for this long. A healthy sink normally acknowledges it sooner. */
 const BACKLOG_AFTER_MS = 2_000;
 /** The prefix of the subject of a read problem. */
 export const ABOUT_READ = "read of ";
@@ -209,10 +209,8 @@ export class Tailer {
       else if (isReadable) this.#advance(file, nowMs);
       else if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
       if (!file.stream.isOpen) return;
-      const keepsBacklog = isReadable && this.#keepsBacklog(file, nowMs);
-      if (keepsBacklog) this.#context.deps.registry.buffer.ends.noteBacklog(file);
       const isRead = !file.hasUnread && file.stream.shipment === undefined;
-      if (file.showsChanges && (isRead || keepsBacklog)) this.#watchForOverwrite(file);
+      if (isReadable && file.showsChanges) this.#prepareForOverwrite(file, { isRead, nowMs });
       if (!isRead) return;
       this.#leaveToSweeps(file, nowMs);
     }
@@ -363,19 +361,23 @@ export class Tailer {
       if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
-  /** Watches a log that has stopped growing for a job that starts it over. */
-  /** Whether a job's output still waits for the sink, so that the next run would destroy it. */
-  #keepsBacklog(file: OpenFile, nowMs: number): boolean {
-    const { checkpoint, size, grownAtMs } = file;
-    if (checkpoint.followsTruncation !== true || nowMs - grownAtMs < BACKLOG_AFTER_MS) return false;
-    return checkpoint.offset < size && file.showsChanges && this.#context.pacing.isPlainLog(file);
-  }
-
-  #watchForOverwrite(file: OpenFile): void {
+  /** A job may start a log over that has stopped growing. Watches for that, and keeps the output of a known job that waits for the sink. */
+  #prepareForOverwrite(
+    file: OpenFile,
+    { isRead, nowMs }: { readonly isRead: boolean; readonly nowMs: number },
+  ): void {
     const { pacing, deps } = this.#context;
-    const { overwrites } = deps.registry;
-    if (!pacing.isPlainLog(file)) overwrites.unwatch(file);
-    else overwrites.watch(file, { isIdle: isIdle(file.checkpoint, deps.clock.wallMs()) });
+    const { overwrites, buffer } = deps.registry;
+    const { checkpoint, cursor, grownAtMs } = file;
+    const isFinishedRun = checkpoint.followsTruncation === true && nowMs - grownAtMs >= BACKLOG_AFTER_MS;
+    if (!isRead && !isFinishedRun) return;
+    if (!pacing.isPlainLog(file)) {
+      overwrites.unwatch(file);
+      return;
+    }
+    overwrites.watch(file, { isIdle: isIdle(checkpoint, deps.clock.wallMs()) });
+    if (isRead && cursor.acks.isSettled) buffer.ends.endBacklog(checkpoint);
+    else if (isFinishedRun && buffer.isOn) buffer.ends.noteBacklog(file);
   }
 
   /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */
@@ -415,7 +417,9 @@ export class Tailer {
         if (end === "at end") cursor.caughtUp(clock.monotonicMs());
         // A file that was reopened for its timeout must not wait for its next poll, which may come after its turn.
         if (end === "at end" && stream.isActive && this.#dueFlush(file, clock.monotonicMs())) file.pollAt(0);
-        if (end === "at end" && shipment.flush.final) this.#linger(file, clock.monotonicMs());
+        // The disk buffer may hold hundreds of a job's runs, and each waits for the one before it.
+        const isFinal = shipment.flush.final || (file.isBuffered && cursor.offset === file.size);
+        if (end === "at end" && isFinal) this.#linger(file, clock.monotonicMs());
         if (end === "replaced") replaceStream(file, "rewritten in place", this.#streams);
       }
     } catch (error) {

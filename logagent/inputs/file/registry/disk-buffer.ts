@@ -76,6 +76,10 @@ export class DiskBuffer {
     this.#startedAtMs = options.clock.monotonicMs();
   }
 
+  get isOn(): boolean {
+    return this.#bytesMax > 0;
+  }
+
   /** Starts the passes, which pause while there is nothing to do. Idempotent. */
   start(): void {
     this.#unknown ??= this.#listUnknown();
@@ -107,7 +111,7 @@ export class DiskBuffer {
   /** Asks for a copy of a file that has to be closed. Returns true while that copy is still to come. */
   requestCopy(file: OpenFile): boolean {
     const wait = this.#waiting.get(file);
-    if (wait === undefined || this.#bytesMax === 0) return false;
+    if (wait === undefined || !this.isOn) return false;
     wait.isUrgent = true;
     return this.#copying === file || (wait.failure === undefined && !this.#isCopied(file));
   }
@@ -133,7 +137,7 @@ export class DiskBuffer {
 
   /** Whether {@link saveEnds} would make a copy of a truncated stream. */
   maySaveEnd(checkpoint: Checkpoint): boolean {
-    if (this.#bytesMax === 0 || this.copies.endOf(checkpoint) > 0) return false;
+    if (!this.isOn || this.copies.endOf(checkpoint) > 0) return false;
     const { foundAtMs = 0 } = checkpoint;
     const livedMs = Math.abs(this.#options.clock.wallMs() - foundAtMs);
     return livedMs >= STREAM_LIFE_MIN_MS && this.ends.of(checkpoint) !== undefined;

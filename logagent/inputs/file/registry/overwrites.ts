@@ -65,7 +65,7 @@ export class Overwrites {
     this.#options = options;
   }
 
-  /** Call this for a log that is read to its end, and whose size or times will show the next write. Idempotent. */
+  /** Call this right after a poll, for a log whose size or times will show the next write. Idempotent. */
   watch(file: OpenFile, { isIdle }: { readonly isIdle: boolean }): void {
     const watchesMax = isIdle ? IDLE_WATCHES_MAX : WATCHES_MAX;
     // A log that has become idle makes room for the others.
@@ -98,7 +98,7 @@ export class Overwrites {
     if (this.#byWatch.size > 0 && nowMs - this.#drainedAtMs >= DRAIN_EVERY_MS) this.#drain();
   }
 
-  /** Whether a truncation that a poll has found came right after the only open since the file was read to its end. */
+  /** Whether a truncation that a poll has found came right after the only open since the file was watched. */
   followsSingleOpen(file: OpenFile): boolean {
     const watched = this.#files.get(file);
     if (watched === undefined) return false;
@@ -110,7 +110,7 @@ export class Overwrites {
       : activity === "written" || activity === "finished";
   }
 
-  /** Whether the only program that has opened the file since it was read to its end has also written to it. */
+  /** Whether the only program that has opened the file since it was watched has also written to it. */
   isWrittenAfterSingleOpen(file: OpenFile): boolean {
     return this.followsSingleOpen(file) && this.#files.get(file)?.activity !== "opened";
   }

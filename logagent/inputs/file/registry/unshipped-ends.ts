@@ -5,12 +5,14 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { HEAD_BYTES, type HeadAndRest } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 
-/** The memory for all files of a sink. The ends that were read longest ago are dropped first. */
-const ENDS_BYTES_MAX = 4 * 1024 * 1024;
+/** The memory for all files of a sink. */
+const UNFINISHED_BYTES_MAX = 4 * 1024 * 1024;
+const BACKLOGS_BYTES_MAX = 8 * 1024 * 1024;
+/** For one file. */
 const BACKLOG_BYTES_MAX = 1024 * 1024;
 
 /** Latin-1 strings, because a small buffer would keep its whole pool alive. */
-interface UnshippedEnd {
+interface End {
   readonly head: string;
   readonly from: number;
   readonly rest: string;
@@ -22,64 +24,97 @@ interface UnshippedEnd {
  * whole output while it waits for the sink.
  */
 export class UnshippedEnds {
-  /** By checkpoint ID, oldest first. */
-  readonly #ends = new Map<string, UnshippedEnd>();
-  /** The size at which a stream's backlog was read. One that is dropped is not read again, or the files would take turns forever. */
-  readonly #backlogReadAt = new WeakMap<Checkpoint, number>();
-  #bytes = 0;
+  readonly #unfinished = new Ends(UNFINISHED_BYTES_MAX);
+  readonly #backlogs = new Ends(BACKLOGS_BYTES_MAX);
+  /** A backlog that was dropped is not read again, or the files would take turns for as long as the outage lasts. */
+  readonly #hadBacklog = new WeakSet<Checkpoint>();
 
   /** Call this when a file is read to its end. `bytes` start at `base`, and include the known bytes before the cursor. */
   noteUnfinished(file: OpenFile, bytes: Buffer, base: number): void {
     const { checkpoint, cursor } = file;
     const from = cursor.offset - cursor.tail.length;
-    this.#backlogReadAt.delete(checkpoint);
-    if (cursor.offset >= base + bytes.length) this.delete(checkpoint.id);
-    else this.#set(file, from, bytes.subarray(from - base));
+    if (cursor.offset >= base + bytes.length) this.#unfinished.delete(checkpoint.id);
+    else this.#unfinished.set(file, from, bytes.toString("latin1", from - base));
   }
 
-  /** Reads all that is not acknowledged. Call this right after a poll. Idempotent. */
+  /** Reads what is not acknowledged, or what has been added since the last call. Call this right after a poll. */
   noteBacklog(file: OpenFile): void {
     const { fd, checkpoint, size } = file;
-    const from = Math.max(0, checkpoint.offset - TAIL_BYTES);
-    if (size - checkpoint.offset > BACKLOG_BYTES_MAX || this.#backlogReadAt.get(checkpoint) === size) return;
-    const rest = unlessSystemError(() => bytesAt(fd, from, size - from));
-    if (rest === undefined || file.hasChanged()) return;
-    this.#backlogReadAt.set(checkpoint, size);
-    this.#set(file, from, rest);
+    const known = this.#backlogs.get(checkpoint.id);
+    if (known === undefined && this.#hadBacklog.has(checkpoint)) return;
+    const { from, rest } = known ?? { from: Math.max(0, checkpoint.offset - TAIL_BYTES), rest: "" };
+    const to = from + rest.length;
+    if (size < to || size - from > BACKLOG_BYTES_MAX + TAIL_BYTES) this.#backlogs.delete(checkpoint.id);
+    else if (size > to) {
+      const added = unlessSystemError(() => bytesAt(fd, to, size - to).toString("latin1"));
+      if (added === undefined || file.hasChanged()) return;
+      this.#hadBacklog.add(checkpoint);
+      this.#backlogs.set(file, from, rest + added);
+    }
   }
 
-  /** Undefined unless the end has all of the stream that is seen and not acknowledged. */
+  /** Call this when all whole lines of a stream are acknowledged. */
+  endBacklog(checkpoint: Checkpoint): void {
+    if (this.#hadBacklog.delete(checkpoint)) this.#backlogs.delete(checkpoint.id);
+  }
+
+  /** Undefined unless an end has all of the stream that is seen and not acknowledged. */
   of({ id, offset, tail, seen, fingerprint }: Checkpoint): HeadAndRest | undefined {
-    const end = this.#ends.get(id);
+    const end = [this.#unfinished.get(id), this.#backlogs.get(id)].find(
+      (one) => one !== undefined && one.from <= offset - tail.length && one.from + one.rest.length === seen,
+    );
     if (end === undefined || offset >= seen) return undefined;
     const { head, from, rest, mtimeMs } = end;
-    if (from > offset - tail.length || from + rest.length !== seen) return undefined;
     // The head was read later than the rest, so it may be that of the next stream.
     if (!beginsWithHash(Buffer.from(head + rest, "latin1"), fingerprint)) return undefined;
     return { head: Buffer.from(head, "latin1"), from, rest: Buffer.from(rest, "latin1"), mtimeMs };
   }
 
   delete(id: string): void {
-    const end = this.#ends.get(id);
-    if (end === undefined) return;
-    this.#ends.delete(id);
-    this.#bytes -= end.head.length + end.rest.length;
+    this.#unfinished.delete(id);
+    this.#backlogs.delete(id);
+  }
+}
+
+/** Ends within a limit on their memory. The oldest are dropped first, and one that has only grown keeps its age. */
+class Ends {
+  readonly #bytesMax: number;
+  /** By checkpoint ID, oldest first. */
+  readonly #ends = new Map<string, End>();
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
   }
 
-  #set({ fd, checkpoint, mtimeMs }: OpenFile, from: number, rest: Buffer): void {
-    const known = this.#ends.get(checkpoint.id)?.head ?? "";
-    this.delete(checkpoint.id);
+  get(id: string): End | undefined {
+    return this.#ends.get(id);
+  }
+
+  set({ fd, checkpoint: { id }, mtimeMs }: OpenFile, from: number, rest: string): void {
+    const known = this.#ends.get(id);
     const headBytes = Math.min(HEAD_BYTES, from);
     const head =
-      known.length === headBytes
-        ? known
+      known?.head.length === headBytes
+        ? known.head
         : unlessSystemError(() => bytesAt(fd, 0, headBytes).toString("latin1"));
+    if (known?.from !== from) this.delete(id);
     if (head === undefined) return;
-    this.#ends.set(checkpoint.id, { head, from, rest: rest.toString("latin1"), mtimeMs });
-    this.#bytes += head.length + rest.length;
-    for (const id of this.#ends.keys()) {
-      if (this.#bytes <= ENDS_BYTES_MAX) return;
-      this.delete(id);
+    const end = { head, from, rest, mtimeMs };
+    this.#bytes += bytesOf(end) - bytesOf(this.#ends.get(id));
+    this.#ends.set(id, end);
+    for (const oldest of this.#ends.keys()) {
+      if (this.#bytes <= this.#bytesMax) return;
+      this.delete(oldest);
     }
   }
+
+  delete(id: string): void {
+    this.#bytes -= bytesOf(this.#ends.get(id));
+    this.#ends.delete(id);
+  }
+}
+
+function bytesOf(end: End | undefined): number {
+  return end === undefined ? 0 : end.head.length + end.rest.length;
 }
