@@ -297,8 +297,10 @@ export class TailSource {
     const { entry, deps } = this.#context;
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
-    const isKept = ({ truncatedBy, path }: Checkpoint) =>
-      !isExactlyOnce(entry) && truncatedBy !== undefined && deps.owners.selects(path);
+    const isInNoFile = (one: Checkpoint) =>
+      one.truncatedBy !== undefined && deps.registry.buffer.copies.endOf(one) < one.seen;
+    const isKept = (one: Checkpoint) =>
+      !isExactlyOnce(entry) && isInNoFile(one) && deps.owners.selects(one.path);
     const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
       topics: this.shipping.topicTurns.names,

@@ -105,6 +105,12 @@ suite("a watched log that a job overwrites", () => {
         return assertHolds({ inotify: {}, ops: [...ops, truncate, ...quiet] }, { isLossless: true });
       });
 
+  test("loses no first run in a file that was created during the outage", () => {
+    const rotated = [{ op: "brokers down" } as const, append, poll, rotate, poll, append, ...quiet];
+    const ops = [...before, ...rotated, truncate, poll, append, ...quiet];
+    return assertHolds({ inotify: {}, ops }, { isLossless: true });
+  });
+
   test("ships its saved runs without a poll's delay for each", async () => {
     const outage = [{ op: "brokers down" } as const, ...times(20, truncate, poll, append, ...quiet)];
     const ops = [...before, ...outage, { op: "brokers up" } as const, ...times(8, poll), stop];

@@ -160,7 +160,9 @@ export function truncate(
 /** Returns a reason if the file has another stream. Otherwise reports its size. */
 function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason | undefined {
   const { checkpoint, cursor, size } = file;
-  if (size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
+  // A job's next run may begin like the one that waits in memory.
+  const isKept = size < checkpoint.seen && streams.context.deps.registry.buffer.ends.hasAll(checkpoint);
+  if (isKept || size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
   // A read may have seen more than the poll before it.
   const sizeBefore = Math.max(poll.sizeBefore, checkpoint.doubted ?? 0);
   const reportShrinking = () => {

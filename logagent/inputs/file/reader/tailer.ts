@@ -281,12 +281,7 @@ export class Tailer {
     abortIfLeaving(file.stream);
     if (this.#context.settings.isStale(file.checkpoint))
       abort.abort(new Error("the file's metadata has changed"));
-    if (file.givesWaySinceMs === undefined) return;
-    if (
-      this.#shipping.topicTurns.isWaiting(
-        this.#context.settings.topicOf(file.checkpoint) ?? this.#context.entry.topic,
-      )
-    )
+    if (file.givesWaySinceMs !== undefined && this.#waitsForTopic(file))
       abort.abort(new Error("another file is waiting to be opened"));
   }
 
@@ -361,7 +356,7 @@ export class Tailer {
       if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
-  /** A job may start a log over that has stopped growing. Watches for that, and keeps the output of a known job that waits for the sink. */
+  /** A job may start a log over that has stopped growing. Watches for that, and keeps the lines that wait for the sink. */
   #prepareForOverwrite(
     file: OpenFile,
     { isRead, nowMs }: { readonly isRead: boolean; readonly nowMs: number },
@@ -369,15 +364,25 @@ export class Tailer {
     const { pacing, deps } = this.#context;
     const { overwrites, buffer } = deps.registry;
     const { checkpoint, cursor, grownAtMs } = file;
-    const isFinishedRun = checkpoint.followsTruncation === true && nowMs - grownAtMs >= BACKLOG_AFTER_MS;
-    if (!isRead && !isFinishedRun) return;
+    const hasBacklog = !isRead || !cursor.acks.isSettled;
+    // Any log may be a job's first run. But reading each file twice would slow down an agent that is only catching up.
+    const isAtRisk =
+      hasBacklog &&
+      nowMs - grownAtMs >= BACKLOG_AFTER_MS &&
+      (checkpoint.followsTruncation === true || this.#waitsForTopic(file));
+    if (!isRead && !isAtRisk) return;
     if (!pacing.isPlainLog(file)) {
       overwrites.unwatch(file);
       return;
     }
     overwrites.watch(file, { isIdle: isIdle(checkpoint, deps.clock.wallMs()) });
-    if (isRead && cursor.acks.isSettled) buffer.ends.endBacklog(checkpoint);
-    else if (isFinishedRun && buffer.isOn) buffer.ends.noteBacklog(file);
+    if (!hasBacklog) buffer.ends.endBacklog(checkpoint);
+    else if (isAtRisk && buffer.isOn) buffer.ends.noteBacklog(file);
+  }
+
+  #waitsForTopic({ checkpoint }: OpenFile): boolean {
+    const { settings, entry } = this.#context;
+    return this.#shipping.topicTurns.isWaiting(settings.topicOf(checkpoint) ?? entry.topic);
   }
 
   /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */

@@ -58,6 +58,12 @@ export class UnshippedEnds {
     if (this.#hadBacklog.delete(checkpoint)) this.#backlogs.delete(checkpoint.id);
   }
 
+  /** Whether it has the whole stream. */
+  hasAll({ id, seen }: Checkpoint): boolean {
+    const backlog = this.#backlogs.get(id);
+    return backlog?.from === 0 && backlog.rest.length === seen;
+  }
+
   /** Undefined unless an end has all of the stream that is seen and not acknowledged. */
   of({ id, offset, tail, seen, fingerprint }: Checkpoint): HeadAndRest | undefined {
     const end = [this.#unfinished.get(id), this.#backlogs.get(id)].find(
