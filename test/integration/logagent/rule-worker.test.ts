@@ -55,12 +55,14 @@ test("an agent from a package starts its worker from the old files after an upda
 test("an agent ships other entries, reports cpu-limited and stops while one line keeps a worker busy", async () => {
   await using resources = new AsyncDisposableStack();
   // The pattern must remember the last 200 letters, which needs too many states for the DFA.
-  const redact = Array.from({ length: 32 }, () => ({ pattern: "a[ab]{200}!", replacement: "x" }));
+  // Each rule leaves its match for the next one, so all of them scan the line. That takes minutes even on a fast CPU.
+  const match = `${"a".repeat(201)}!`;
+  const redact = Array.from({ length: 32 }, () => ({ pattern: "a[ab]{200}!", replacement: match }));
   const server = await startAgent(resources, root, { redact, maxLineBytes: 8 * 1024 * 1024 });
   const random = seededRandom(1);
   server.write(
     "a",
-    `${Array.from({ length: 8_000_000 }, () => (random.next() < 0.5 ? "a" : "b")).join("")}c!`,
+    `${Array.from({ length: 8_000_000 }, () => (random.next() < 0.5 ? "a" : "b")).join("")}${match}`,
   );
   await eventually(
     async () => assert.match(JSON.stringify(await server.report()), /cpu-limited/),
