@@ -115,6 +115,9 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
   }
   // 0.1.0 has no `export`.
   const exported = JSON.parse(await released(folders[1]!, "export", "-w", "json"));
-  assert.deepEqual(exported, JSON.parse((await ctl("export", "-w", "json")).stdout));
+  const later = JSON.parse((await ctl("export", "-w", "json")).stdout);
+  // The agents write to the store between the two commands.
+  assert.ok(exported.revision > 0 && later.revision >= exported.revision);
+  assert.deepEqual({ ...exported, revision: later.revision }, later);
   assert.deepEqual(Object.keys(exported.hosts), ids);
 });

@@ -86,6 +86,8 @@ suite("a barrier is covered", () => {
     const { fixture, source, barrier, step } = await jobDirectory(context);
     const coverage = new SearchCoverage(source.streams);
     writeFileSync(fixture.path("a.log"), "old\n");
+    // A barrier's time is rounded down to a millisecond, and a file's is not.
+    execFileSync("sleep", ["0.03"]);
     const asked = barrier();
     assert.equal(coverage.add(asked, [fixture.path("a.log")]), undefined);
     const moved = fixture.path("b.log");
