@@ -297,8 +297,9 @@ export class TailSource {
     const { entry, deps } = this.#context;
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
+    const { buffer } = deps.registry;
     const isInNoFile = (one: Checkpoint) =>
-      one.truncatedBy !== undefined && deps.registry.buffer.copies.endOf(one) < one.seen;
+      one.truncatedBy !== undefined && buffer.copies.endOf(one) < one.seen && !buffer.maySaveEnd(one);
     const isKept = (one: Checkpoint) =>
       !isExactlyOnce(entry) && isInNoFile(one) && deps.owners.selects(one.path);
     const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);

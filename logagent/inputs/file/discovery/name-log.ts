@@ -206,7 +206,7 @@ export class NameLog {
     const isNeeded = ({ from, event }: RenamedFolder) =>
       event > scannedEvents || this.#byPath.keys().some((path) => path.startsWith(`${from}/`));
     const firstNeeded = this.#renamedFolders.findIndex(isNeeded);
-    this.#renamedFolders.splice(0, firstNeeded < 0 ? RENAMED_FOLDERS_MAX : firstNeeded);
+    this.#renamedFolders.splice(0, firstNeeded < 0 ? this.#renamedFolders.length : firstNeeded);
     for (const index of [this.#byOwnArchive, this.#byArchiveSource])
       for (const [path, file] of index) if (!this.#files.has(file)) index.delete(path);
     for (const [cookie, { files }] of this.#renames)

@@ -161,8 +161,8 @@ export function truncate(
 function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason | undefined {
   const { checkpoint, cursor, size } = file;
   // A job's next run may begin like the one that waits in memory.
-  const isKept = size < checkpoint.seen && streams.context.deps.registry.buffer.ends.hasAll(checkpoint);
-  if (isKept || size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
+  const isNextRun = size < checkpoint.seen && streams.context.deps.registry.buffer.ends.hasAll(checkpoint);
+  if (isNextRun || size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
   // A read may have seen more than the poll before it.
   const sizeBefore = Math.max(poll.sizeBefore, checkpoint.doubted ?? 0);
   const reportShrinking = () => {

@@ -235,6 +235,8 @@ export class Tailer {
     const streams = this.#streams;
     const { pacing } = this.#context;
     streams.quiet.delete(file);
+    // Bytes that are unread since the last poll may wait for a whole outage, as when another file retries their topic.
+    const isHeldUp = file.hasUnread;
     try {
       const wasDeleted = file.stream.location === "unlinked";
       const wasSilent = pacing.isSilent(file, nowMs);
@@ -265,7 +267,7 @@ export class Tailer {
     }
     const isShipping = file.stream.shipment !== undefined;
     if (!isShipping && file.failedReads > 0 && !file.hasUnread) this.#recovered(file);
-    if (isShipping || mustYield(file)) this.#observeEnd(file);
+    if (isShipping || isHeldUp || mustYield(file)) this.#observeEnd(file);
     return true;
   }
 
@@ -363,21 +365,23 @@ export class Tailer {
   ): void {
     const { pacing, deps } = this.#context;
     const { overwrites, buffer } = deps.registry;
-    const { checkpoint, cursor, grownAtMs } = file;
-    const hasBacklog = !isRead || !cursor.acks.isSettled;
-    // Any log may be a job's first run. But reading each file twice would slow down an agent that is only catching up.
-    const isAtRisk =
-      hasBacklog &&
-      nowMs - grownAtMs >= BACKLOG_AFTER_MS &&
-      (checkpoint.followsTruncation === true || this.#waitsForTopic(file));
-    if (!isRead && !isAtRisk) return;
+    const { checkpoint, cursor } = file;
     if (!pacing.isPlainLog(file)) {
       overwrites.unwatch(file);
+      buffer.ends.endBacklog(checkpoint);
       return;
     }
-    overwrites.watch(file, { isIdle: isIdle(checkpoint, deps.clock.wallMs()) });
-    if (!hasBacklog) buffer.ends.endBacklog(checkpoint);
-    else if (isAtRisk && buffer.isOn) buffer.ends.noteBacklog(file);
+    const isShipped = isRead && cursor.acks.isSettled;
+    const isAtRisk = !isShipped && this.#mayBeWaitingRun(file, nowMs);
+    if (isRead || isAtRisk) overwrites.watch(file, { isIdle: isIdle(checkpoint, deps.clock.wallMs()) });
+    if (isShipped) buffer.ends.endBacklog(checkpoint);
+    else if (isAtRisk && buffer.isOn) buffer.ends.keepBacklog(file);
+  }
+
+  /** Any log may be a job's first run. But reading every file twice would slow down an agent that is only catching up. */
+  #mayBeWaitingRun(file: OpenFile, nowMs: number): boolean {
+    if (nowMs - file.grownAtMs < BACKLOG_AFTER_MS) return false;
+    return file.checkpoint.followsTruncation === true || this.#waitsForTopic(file);
   }
 
   #waitsForTopic({ checkpoint }: OpenFile): boolean {

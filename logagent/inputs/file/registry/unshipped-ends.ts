@@ -17,6 +17,7 @@ interface End {
   readonly from: number;
   readonly rest: string;
   readonly mtimeMs: number;
+  readonly followsTruncation: boolean;
 }
 
 /**
@@ -38,7 +39,7 @@ export class UnshippedEnds {
   }
 
   /** Reads what is not acknowledged, or what has been added since the last call. Call this right after a poll. */
-  noteBacklog(file: OpenFile): void {
+  keepBacklog(file: OpenFile): void {
     const { fd, checkpoint, size } = file;
     const known = this.#backlogs.get(checkpoint.id);
     if (known === undefined && this.#hadBacklog.has(checkpoint)) return;
@@ -53,7 +54,7 @@ export class UnshippedEnds {
     }
   }
 
-  /** Call this when all whole lines of a stream are acknowledged. */
+  /** Call this when all whole lines of a stream are acknowledged, or its file has left its path. */
   endBacklog(checkpoint: Checkpoint): void {
     if (this.#hadBacklog.delete(checkpoint)) this.#backlogs.delete(checkpoint.id);
   }
@@ -82,7 +83,10 @@ export class UnshippedEnds {
   }
 }
 
-/** Ends within a limit on their memory. The oldest are dropped first, and one that has only grown keeps its age. */
+/**
+ * Ends within a limit on their memory. Those of logs that were never truncated are dropped first, and then the oldest. An end that
+ * has only grown keeps its age.
+ */
 class Ends {
   readonly #bytesMax: number;
   /** By checkpoint ID, oldest first. */
@@ -97,7 +101,8 @@ class Ends {
     return this.#ends.get(id);
   }
 
-  set({ fd, checkpoint: { id }, mtimeMs }: OpenFile, from: number, rest: string): void {
+  set({ fd, checkpoint, mtimeMs }: OpenFile, from: number, rest: string): void {
+    const { id, followsTruncation = false } = checkpoint;
     const known = this.#ends.get(id);
     const headBytes = Math.min(HEAD_BYTES, from);
     const head =
@@ -106,18 +111,23 @@ class Ends {
         : unlessSystemError(() => bytesAt(fd, 0, headBytes).toString("latin1"));
     if (known?.from !== from) this.delete(id);
     if (head === undefined) return;
-    const end = { head, from, rest, mtimeMs };
+    const end = { head, from, rest, mtimeMs, followsTruncation };
     this.#bytes += bytesOf(end) - bytesOf(this.#ends.get(id));
     this.#ends.set(id, end);
-    for (const oldest of this.#ends.keys()) {
-      if (this.#bytes <= this.#bytesMax) return;
-      this.delete(oldest);
-    }
+    this.#evict((one) => !one.followsTruncation);
+    this.#evict(() => true);
   }
 
   delete(id: string): void {
     this.#bytes -= bytesOf(this.#ends.get(id));
     this.#ends.delete(id);
+  }
+
+  #evict(mayGo: (end: End) => boolean): void {
+    for (const [id, end] of this.#ends) {
+      if (this.#bytes <= this.#bytesMax) return;
+      if (mayGo(end)) this.delete(id);
+    }
   }
 }
 

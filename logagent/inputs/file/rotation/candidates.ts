@@ -287,8 +287,11 @@ export class CandidateSearch {
       return isMatched && place !== undefined && "stats" in place && place.path !== path ? place : [];
     };
     const truncated = origins.orphansAt(path).filter(({ truncatedBy }) => truncatedBy !== undefined);
-    // A successor has the file's current device number.
-    const successors = truncated.flatMap((orphan) => context.deps.checkpoints.find(orphan)).flatMap(matchOf);
+    // A successor has the file's current device number. In an outage, one file can have thousands of truncated streams.
+    const byFile = new Map(truncated.map((orphan) => [stableKeyOf(orphan), orphan]));
+    const successors = [...byFile.values()]
+      .flatMap((one) => context.deps.checkpoints.find(one))
+      .flatMap(matchOf);
     // An empty stream's truncation leaves no orphan. If the new path is a log of its own, its search finds the copy.
     const earlier = checkpoints.filter((one) => one.followsTruncation).flatMap(matchOf);
     const files = new Set([...successors, ...earlier.filter((file) => !paths.has(file.path))]);

@@ -2,10 +2,20 @@ import assert from "node:assert/strict";
 import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import { eventually } from "../../../../support/process.ts";
-import { SourceFixture } from "../../../../support/source-fixture.ts";
+import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const LINE = `${"x".repeat(999)}\n`;
+
+/** The source is never idle while its topic is closed. */
+async function runFor(fixture: SourceFixture, running: Running, ms: number) {
+  for (let passed = 0; passed < ms; passed += 250) {
+    fixture.clock.advance(250);
+    await running.source.poll();
+    await sleep(2);
+  }
+}
 
 /** Ten logs have been truncated, and each has 900 kB that are not acknowledged. `status.log` has an unfinished line. */
 async function inOutage(fixture: SourceFixture) {
@@ -59,19 +69,11 @@ test("a waiting run is saved if the next one begins with the same KiB", async ()
   const running = fixture.start({ path });
   await fixture.run(running, 5_000);
   fixture.sink.closeTopic("t");
-  // The source is never idle while its topic is closed.
-  async function runFor(ms: number) {
-    for (let passed = 0; passed < ms; passed += 250) {
-      fixture.clock.advance(250);
-      await running.source.poll();
-      await sleep(2);
-    }
-  }
   for (const run of [1, 2, 3, 4]) {
     writeFileSync(path, LINE.repeat(2));
-    await runFor(2_000);
+    await runFor(fixture, running, 2_000);
     appendFileSync(path, `run ${run}\n`);
-    await runFor(6_000);
+    await runFor(fixture, running, 6_000);
   }
   fixture.sink.openTopic("t");
   await eventually(async () => {
@@ -80,6 +82,92 @@ test("a waiting run is saved if the next one begins with the same KiB", async ()
     assert.deepEqual(runs, ["run 0", "run 1", "run 2", "run 3", "run 4"]);
   });
   await fixture.stop(running);
+});
+
+for (const bufferBytesMax of [1_000_000, 0])
+  test(`a longer run with the same first KiB is no growth while another file retries the topic: ${bufferBytesMax} bytes of buffer`, async () => {
+    await using fixture = await SourceFixture.open({ bufferBytesMax, chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
+    fixture.clock.wallOffsetMs = Date.now();
+    const path = fixture.path("job.log");
+    const others = ["a.log", "b.log", "c.log"].map((name) => fixture.path(name));
+    for (const log of [path, ...others]) writeFileSync(log, `${log}\n`);
+    const running = fixture.start({
+      path: fixture.path("*.log"),
+      redact: [{ pattern: "password=\\S+", replacement: "***" }],
+    });
+    await fixture.run(running, 5_000);
+    fixture.sink.closeTopic("t");
+    for (const log of others) appendFileSync(log, LINE);
+    await runFor(fixture, running, 6_000);
+    for (const text of ["run 1 ok\n", "password=hunter2\nrun 2 ok\n"]) {
+      writeFileSync(path, LINE.repeat(2) + text);
+      await runFor(fixture, running, 8_000);
+    }
+    fixture.sink.openTopic("t");
+    await eventually(async () => {
+      await fixture.run(running, 5_000);
+      assert.ok(fixture.sink.lines().includes("run 2 ok"));
+    });
+    const saved = bufferBytesMax > 0 ? ["run 1 ok"] : [];
+    const lines = fixture.sink.lines().filter((line) => !/^[x/]/.test(line));
+    assert.deepEqual(lines, [...saved, "***", "run 2 ok"]);
+    const lost = fixture.checkpoints.newestLosses.filter(({ to }) => to === 2_009);
+    assert.equal(lost.length, 1 - saved.length);
+    await fixture.stop(running);
+  });
+
+test("logs that were never overwritten don't displace a job's waiting run", async () => {
+  await using fixture = await SourceFixture.open({ bufferBytesMax: 100_000_000 });
+  fixture.clock.wallOffsetMs = Date.now();
+  const path = fixture.path("job.log");
+  writeFileSync(path, "run 0\n");
+  const running = fixture.start({ path: fixture.path("*.log") });
+  await fixture.run(running, 5_000);
+  fixture.sink.closeTopic("t");
+  // The first one waits in the shipment.
+  for (const text of ["run 1 ok\n", "run 2 also ok\n"]) {
+    writeFileSync(path, text);
+    await runFor(fixture, running, 6_000);
+  }
+  for (const name of "abcdefghij") writeFileSync(fixture.path(`${name}.log`), name + LINE.repeat(900));
+  await runFor(fixture, running, 16_000);
+  writeFileSync(path, "run 3\n");
+  await runFor(fixture, running, 6_000);
+  fixture.sink.openTopic("t");
+  await eventually(async () => {
+    await fixture.run(running, 5_000);
+    assert.ok(fixture.sink.lines().includes("run 3"));
+  });
+  const runs = fixture.sink.lines().filter((line) => line.startsWith("run"));
+  assert.deepEqual(runs, ["run 0", "run 1 ok", "run 2 also ok", "run 3"]);
+  await fixture.stop(running);
+});
+
+test("the sink doesn't keep an overwritten run that the next task will save", async () => {
+  await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+  fixture.clock.wallOffsetMs = Date.now();
+  const abandoned: unknown[] = [];
+  const abandon = ({ files }: { files: { id: string }[] }) => abandoned.push(...files.map(({ id }) => id));
+  Object.assign(fixture.sink, { abandon });
+  const path = fixture.path("job.log");
+  writeFileSync(path, "run 0\n");
+  const first = fixture.start({ path });
+  await fixture.run(first, 6_000);
+  fixture.sink.autoAck = false;
+  writeFileSync(path, "password=hunter2\n");
+  await fixture.run(first, 6_000);
+  const [run] = fixture.checkpoints.ofPath(path);
+  writeFileSync(path, "next\n");
+  while (run?.truncatedBy === undefined) await fixture.step(first, 250);
+  assert.equal(fixture.registry.buffer.copies.all.size, 0);
+  await fixture.stop(first);
+  assert.ok(abandoned.includes(run.id));
+
+  fixture.sink.autoAck = true;
+  const second = fixture.start({ path, redact: [{ pattern: "password=\\S+", replacement: "***" }] });
+  await fixture.run(second, 10_000);
+  assert.deepEqual(fixture.sink.lines().slice(-2), ["***", "next"]);
+  await fixture.stop(second);
 });
 
 for (const [bufferBytesMax, abandoned] of [
