@@ -299,9 +299,10 @@ export class TailSource {
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
     const { buffer } = deps.registry;
     const isInNoFile = (one: Checkpoint) =>
-      one.truncatedBy !== undefined && buffer.copies.endOf(one) < one.seen && !buffer.maySaveEnd(one);
+      one.truncatedBy !== undefined && buffer.copies.endOf(one) < one.seen;
+    const isSavedByNextTask = (one: Checkpoint) => buffer.maySaveEnd(one) && buffer.hasRoomForEnd(one);
     const isKept = (one: Checkpoint) =>
-      !isExactlyOnce(entry) && isInNoFile(one) && deps.owners.selects(one.path);
+      !isExactlyOnce(entry) && isInNoFile(one) && !isSavedByNextTask(one) && deps.owners.selects(one.path);
     const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
       topics: this.shipping.topicTurns.names,

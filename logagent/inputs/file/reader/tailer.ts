@@ -235,8 +235,7 @@ export class Tailer {
     const streams = this.#streams;
     const { pacing } = this.#context;
     streams.quiet.delete(file);
-    // Bytes that are unread since the last poll may wait for a whole outage, as when another file retries their topic.
-    const isHeldUp = file.hasUnread;
+    const hadUnread = file.hasUnread;
     try {
       const wasDeleted = file.stream.location === "unlinked";
       const wasSilent = pacing.isSilent(file, nowMs);
@@ -267,6 +266,8 @@ export class Tailer {
     }
     const isShipping = file.stream.shipment !== undefined;
     if (!isShipping && file.failedReads > 0 && !file.hasUnread) this.#recovered(file);
+    // Such bytes may wait for a whole outage, as when another file retries their topic.
+    const isHeldUp = hadUnread || (file.hasUnread && this.#waitsForTopic(file));
     if (isShipping || isHeldUp || mustYield(file)) this.#observeEnd(file);
     return true;
   }

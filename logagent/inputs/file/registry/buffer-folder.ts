@@ -19,7 +19,7 @@ import type { NewlyOpen, OpenFile } from "./open-file.ts";
 /** A copy has this much of the start of its stream, for the fingerprint and the encoding. */
 export const HEAD_BYTES = 4096;
 /** The head, and both ends of the copied range, may each take up a block. */
-const OVERHEAD_BYTES = 3 * 4096;
+export const OVERHEAD_BYTES = 3 * 4096;
 
 export interface Copy {
   /** The offset in the stream at which it ends. */

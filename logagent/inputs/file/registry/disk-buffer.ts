@@ -10,7 +10,7 @@ import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { BufferFolder } from "./buffer-folder.ts";
+import { BufferFolder, OVERHEAD_BYTES } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
 import { UnshippedEnds } from "./unshipped-ends.ts";
@@ -135,7 +135,13 @@ export class DiskBuffer {
     return bytes > 0 ? { bytes, reason } : undefined;
   }
 
-  /** Whether {@link saveEnds} would make a copy of a truncated stream. */
+  /** Whether the limit leaves room for a stream's end. This visits every copy. */
+  hasRoomForEnd(checkpoint: Checkpoint): boolean {
+    const bytes = this.ends.of(checkpoint)?.rest.length ?? 0;
+    return this.copies.diskBytes + bytes + OVERHEAD_BYTES <= this.#bytesMax;
+  }
+
+  /** Whether {@link saveEnds} would try to make a copy of a truncated stream. */
   maySaveEnd(checkpoint: Checkpoint): boolean {
     if (!this.isOn || this.copies.endOf(checkpoint) > 0) return false;
     const { foundAtMs = 0 } = checkpoint;

@@ -17,7 +17,7 @@ interface End {
   readonly from: number;
   readonly rest: string;
   readonly mtimeMs: number;
-  readonly followsTruncation: boolean;
+  readonly isPreferred: boolean;
 }
 
 /**
@@ -35,7 +35,8 @@ export class UnshippedEnds {
     const { checkpoint, cursor } = file;
     const from = cursor.offset - cursor.tail.length;
     if (cursor.offset >= base + bytes.length) this.#unfinished.delete(checkpoint.id);
-    else this.#unfinished.set(file, from, bytes.toString("latin1", from - base));
+    else
+      this.#unfinished.set(file, { from, rest: bytes.toString("latin1", from - base), isPreferred: false });
   }
 
   /** Reads what is not acknowledged, or what has been added since the last call. Call this right after a poll. */
@@ -50,7 +51,12 @@ export class UnshippedEnds {
       const added = unlessSystemError(() => bytesAt(fd, to, size - to).toString("latin1"));
       if (added === undefined || file.hasChanged()) return;
       this.#hadBacklog.add(checkpoint);
-      this.#backlogs.set(file, from, rest + added);
+      // In an outage all logs have a backlog, and a job is likeliest to overwrite one that it has overwritten before.
+      this.#backlogs.set(file, {
+        from,
+        rest: rest + added,
+        isPreferred: checkpoint.followsTruncation === true,
+      });
     }
   }
 
@@ -83,10 +89,7 @@ export class UnshippedEnds {
   }
 }
 
-/**
- * Ends within a limit on their memory. Those of logs that were never truncated are dropped first, and then the oldest. An end that
- * has only grown keeps its age.
- */
+/** Ends within a limit on their memory. The oldest are dropped first, and preferred ones last. One that has only grown keeps its age. */
 class Ends {
   readonly #bytesMax: number;
   /** By checkpoint ID, oldest first. */
@@ -101,8 +104,10 @@ class Ends {
     return this.#ends.get(id);
   }
 
-  set({ fd, checkpoint, mtimeMs }: OpenFile, from: number, rest: string): void {
-    const { id, followsTruncation = false } = checkpoint;
+  set(
+    { fd, checkpoint: { id }, mtimeMs }: OpenFile,
+    { from, rest, isPreferred }: Omit<End, "head" | "mtimeMs">,
+  ): void {
     const known = this.#ends.get(id);
     const headBytes = Math.min(HEAD_BYTES, from);
     const head =
@@ -111,10 +116,10 @@ class Ends {
         : unlessSystemError(() => bytesAt(fd, 0, headBytes).toString("latin1"));
     if (known?.from !== from) this.delete(id);
     if (head === undefined) return;
-    const end = { head, from, rest, mtimeMs, followsTruncation };
+    const end = { head, from, rest, mtimeMs, isPreferred };
     this.#bytes += bytesOf(end) - bytesOf(this.#ends.get(id));
     this.#ends.set(id, end);
-    this.#evict((one) => !one.followsTruncation);
+    this.#evict((one) => !one.isPreferred);
     this.#evict(() => true);
   }
 

@@ -165,10 +165,11 @@ export class Streams {
 
   /** Applies an event to a checkpoint, and to its stream if the task has one. */
   dispatch(checkpoint: Checkpoint, event: StreamEvent): void {
-    const { checkpoints } = this.context.deps;
+    const { checkpoints, registry } = this.context.deps;
     const stream = this.of(checkpoint);
     const state = stream === undefined ? { checkpoint } : { checkpoint, location: stream.location };
     const { location, isRemoved, losses } = commit(checkpoints, state, event);
+    if (isRemoved) registry.buffer.ends.delete(checkpoint.id);
     for (const loss of losses) reportLoss(loss, this.context);
     // The idle rule spares an alarm, but must not expose the rest of a secret whose start may be lost.
     if (losses.length > 0 || (event.kind === "searchEnded" && event.wasIdle === true))

@@ -3,6 +3,7 @@ import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
+import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -84,8 +85,12 @@ test("a waiting run is saved if the next one begins with the same KiB", async ()
   await fixture.stop(running);
 });
 
-for (const bufferBytesMax of [1_000_000, 0])
-  test(`a longer run with the same first KiB is no growth while another file retries the topic: ${bufferBytesMax} bytes of buffer`, async () => {
+for (const { bufferBytesMax, lifeMs } of [
+  { bufferBytesMax: 1_000_000, lifeMs: 8_000 },
+  { bufferBytesMax: 0, lifeMs: 8_000 },
+  { bufferBytesMax: 0, lifeMs: 0 },
+])
+  test(`a longer run with the same first KiB is no growth while another file retries the topic: ${bufferBytesMax} bytes of buffer, after ${lifeMs} ms`, async () => {
     await using fixture = await SourceFixture.open({ bufferBytesMax, chunkPoolBytes: 2 * SMALL_CHUNK_BYTES });
     fixture.clock.wallOffsetMs = Date.now();
     const path = fixture.path("job.log");
@@ -99,10 +104,12 @@ for (const bufferBytesMax of [1_000_000, 0])
     fixture.sink.closeTopic("t");
     for (const log of others) appendFileSync(log, LINE);
     await runFor(fixture, running, 6_000);
-    for (const text of ["run 1 ok\n", "password=hunter2\nrun 2 ok\n"]) {
-      writeFileSync(path, LINE.repeat(2) + text);
-      await runFor(fixture, running, 8_000);
-    }
+    writeFileSync(path, `${LINE.repeat(2)}run 1 ok\n`);
+    while (![...fixture.checkpoints.ofPath(path)].some(({ seen }) => seen === 2_009))
+      await runFor(fixture, running, 250);
+    await runFor(fixture, running, lifeMs);
+    writeFileSync(path, `${LINE.repeat(2)}password=hunter2\nrun 2 ok\n`);
+    await runFor(fixture, running, 8_000);
     fixture.sink.openTopic("t");
     await eventually(async () => {
       await fixture.run(running, 5_000);
@@ -143,8 +150,33 @@ test("logs that were never overwritten don't displace a job's waiting run", asyn
   await fixture.stop(running);
 });
 
-test("the sink doesn't keep an overwritten run that the next task will save", async () => {
-  await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+test("a job's lost runs leave no end in memory, and don't displace another log's first run", async () => {
+  await using fixture = await SourceFixture.open({ bufferBytesMax: 100_000_000 });
+  fixture.clock.wallOffsetMs = Date.now();
+  const [fast, slow] = [fixture.path("fast.log"), fixture.path("slow.log")];
+  writeFileSync(fast, "");
+  const running = fixture.start({ path: fixture.path("*.log") });
+  const runs: Checkpoint[] = [];
+  for (let run = 0; run < 10; run += 1) {
+    writeFileSync(fast, String(run).padEnd(450_000, "x"));
+    await fixture.run(running, 2_000);
+    runs.push(...[...fixture.checkpoints.ofPath(fast)].map((one) => ({ ...one })));
+  }
+  const kept = () => runs.filter((one) => fixture.registry.buffer.ends.of(one) !== undefined);
+  assert.notDeepEqual(kept(), []);
+  writeFileSync(fast, "done\n");
+  await fixture.run(running, 20_000);
+  assert.equal(kept().length, 0);
+  for (const text of ["first".padEnd(500_000, "y"), "next\n"]) {
+    writeFileSync(slow, text);
+    await fixture.run(running, 20_000);
+  }
+  assert.ok(fixture.sink.lines().some((line) => line.startsWith("first")));
+  await fixture.stop(running);
+});
+
+/** Stops a task right after it has seen the overwrite of a run that waits in the sink. Returns whether the sink drops that run. */
+async function stopBeforeSaving(fixture: SourceFixture) {
   fixture.clock.wallOffsetMs = Date.now();
   const abandoned: unknown[] = [];
   const abandon = ({ files }: { files: { id: string }[] }) => abandoned.push(...files.map(({ id }) => id));
@@ -161,8 +193,19 @@ test("the sink doesn't keep an overwritten run that the next task will save", as
   while (run?.truncatedBy === undefined) await fixture.step(first, 250);
   assert.equal(fixture.registry.buffer.copies.all.size, 0);
   await fixture.stop(first);
-  assert.ok(abandoned.includes(run.id));
+  return abandoned.includes(run.id);
+}
 
+test("the sink keeps an overwritten run that the disk buffer has no room for", async () => {
+  await using fixture = await SourceFixture.open({ bufferBytesMax: 1 });
+  assert.equal(await stopBeforeSaving(fixture), false);
+});
+
+test("the sink doesn't keep an overwritten run that the next task will save", async () => {
+  await using fixture = await SourceFixture.open({ bufferBytesMax: 1_000_000 });
+  assert.equal(await stopBeforeSaving(fixture), true);
+
+  const path = fixture.path("job.log");
   fixture.sink.autoAck = true;
   const second = fixture.start({ path, redact: [{ pattern: "password=\\S+", replacement: "***" }] });
   await fixture.run(second, 10_000);
