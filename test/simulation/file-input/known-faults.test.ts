@@ -450,7 +450,7 @@ suite("not yet true: the files of a log keep their order", () => {
       openFilesMax: 1,
       ops: [
         { op: "append", log: "current", part: 0.64 },
-        { op: "poll", afterCalls: 16, during: [{ op: "copytruncate", log: "current", gap: false }] },
+        { op: "poll", afterCalls: 30, during: [{ op: "copytruncate", log: "current", gap: false }] },
         { op: "append", log: "current" },
         { op: "rotate", log: "current" },
       ],
