@@ -19,7 +19,7 @@ import type { NewlyOpen, OpenFile } from "./open-file.ts";
 /** A copy has this much of the start of its stream, for the fingerprint and the encoding. */
 export const HEAD_BYTES = 4096;
 /** The head, and both ends of the copied range, may each take up a block. */
-export const OVERHEAD_BYTES = 3 * 4096;
+const OVERHEAD_BYTES = 3 * 4096;
 
 export interface Copy {
   /** The offset in the stream at which it ends. */
@@ -169,7 +169,7 @@ export class BufferFolder {
     { head, from, rest, mtimeMs }: HeadAndRest,
     options: CopyOptions,
   ): Promise<void> {
-    if (rest.length + OVERHEAD_BYTES > options.room) return;
+    if (!fitsIn(options.room, rest)) return;
     await this.#write(stream, { ...options, mtimeMs }, async (copy) => {
       if (head.length > 0) await copy.write([head], 0);
       await copy.write([rest], from);
@@ -297,4 +297,9 @@ function statCopy(path: string): Copy | undefined {
 
 function namesOf(stream: Stream): ReadonlySet<string> {
   return new Set([streamIdOf(stream), stream.id]);
+}
+
+/** Whether a new copy of these bytes needs no more than `room` on disk. */
+export function fitsIn(room: number, bytes: Buffer): boolean {
+  return bytes.length + OVERHEAD_BYTES <= room;
 }

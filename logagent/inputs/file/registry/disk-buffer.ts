@@ -10,7 +10,7 @@ import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { BufferFolder, OVERHEAD_BYTES } from "./buffer-folder.ts";
+import { BufferFolder, fitsIn } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
 import { UnshippedEnds } from "./unshipped-ends.ts";
@@ -137,8 +137,8 @@ export class DiskBuffer {
 
   /** Whether the limit leaves room for a stream's end. This visits every copy. */
   hasRoomForEnd(checkpoint: Checkpoint): boolean {
-    const bytes = this.ends.of(checkpoint)?.rest.length ?? 0;
-    return this.copies.diskBytes + bytes + OVERHEAD_BYTES <= this.#bytesMax;
+    const end = this.ends.of(checkpoint);
+    return end !== undefined && fitsIn(this.#bytesMax - this.copies.diskBytes, end.rest);
   }
 
   /** Whether {@link saveEnds} would try to make a copy of a truncated stream. */
