@@ -37,6 +37,8 @@ const DATES_FROM = 10_000;
 /** A number up to this is a rotation counter. A larger one may be a port or a process id. */
 const SMALL_NUMBER_MAX = 99;
 
+const COUNTED = /^(.*)\.(\d\d?)(\.[a-z]+)?$/;
+
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;
 
@@ -57,6 +59,13 @@ export interface RotatedName {
   readonly isAppended: boolean;
   /** The `rotated` glob of the entry matches the file, so its name needs no interpretation. */
   readonly isDeclared?: boolean;
+}
+
+/** The parts of `app.log.2`, or of `app.2.log`, which logrotate's `extension` makes. */
+interface CountedPath {
+  readonly stem: string;
+  readonly count: number;
+  readonly extension: string;
 }
 
 export function isCompressedName(path: string): boolean {
@@ -183,10 +192,16 @@ export function activePathsOf(path: string): readonly string[] {
   return [...unambiguousActivePaths(path), ...activePathsAbove(path)];
 }
 
+/** Splits a path at its rotation counter. `extension` is `.log` for `app.2.log`, and empty for `app.log.2`. */
+export function parseCounter(path: string): CountedPath | undefined {
+  const [, stem, count, extension = ""] = COUNTED.exec(path) ?? [];
+  return stem === undefined ? undefined : { stem, count: Number(count), extension };
+}
+
 /** The paths that a file may have had at earlier rotations: `app.log.0` and `app.log.1` for `app.log.2`. */
 export function withLowerCounters(path: string): readonly string[] {
-  const [, start, counter = 0, extension] = /^(.*\.)(\d\d?)((?:\.[a-z]+)?)$/.exec(path) ?? [];
-  return Array.from({ length: Number(counter) }, (_, lower) => `${start}${lower}${extension}`);
+  const { stem, count = 0, extension } = parseCounter(path) ?? {};
+  return Array.from({ length: count }, (_, lower) => `${stem}.${lower}${extension}`);
 }
 
 /** The lookup keys for the rotated files of the log at `path`. A key matches a name's `original` or `wildcard`. */

@@ -7,8 +7,8 @@ import {
   isCompressedName,
   isDate,
   isNamedAfter,
+  parseCounter,
   parseRotatedName,
-  possibleFormerPaths,
   unambiguousActiveNames,
   unambiguousActivePaths,
   uncompressedPath,
@@ -58,8 +58,6 @@ const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
-const HIGH_COUNTER = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
-const COUNTER = /\.\d\d?$/;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
@@ -356,10 +354,10 @@ export class MissedFiles {
 
   /** Whether the path has no file, and is named like a rotated file of another log. A dated name may be a log of its own. */
   #isVacatedCounter({ path, active }: History, suspect: NamedFile): boolean {
-    if (active !== undefined || !this.#search.isRotatedName(path)) return false;
+    const { stem, extension } = parseCounter(path) ?? {};
+    if (stem === undefined || active !== undefined || !this.#search.isRotatedName(path)) return false;
     // `app.1.log` may be a worker's log, so only the rotated files of `app.log` are ruled out.
-    const isOfThatLog = possibleFormerPaths(path).some((log) => isNamedAfter(suspect.path, { log }));
-    return COUNTER.test(path) || (isOfThatLog && COUNTER.test(parse(path).name));
+    return extension === "" || isNamedAfter(suspect.path, { log: stem + extension });
   }
 
   #knownIntervals({ path, checkpoints, active }: PathFacts): readonly Interval[] {
@@ -543,9 +541,8 @@ function intervalOfFile(file: NamedFile, log: string): Interval {
 
 /** Whether a rotated file was probably renamed more than once: `app.log.2`, `app.2.log`, or `previous.log.1` beside `previous.log`. */
 function isShifted(path: string, log: string): boolean {
-  if (HIGH_COUNTER.test(path)) return true;
-  const former = path.replace(COUNTER, "");
-  return former !== path && basename(former) !== basename(log) && statOf(former) !== undefined;
+  const { stem = "", count = 0, extension } = parseCounter(path) ?? {};
+  return count > 1 || (extension === "" && basename(stem) !== basename(log) && statOf(stem) !== undefined);
 }
 
 function between(fromNs: bigint, toNs: bigint): Interval {

@@ -16,6 +16,7 @@ import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   activePathsOf,
   isCompressedName,
+  parseCounter,
   unambiguousActiveNames,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
@@ -47,8 +48,6 @@ import { hasStream } from "./skipped-archives.ts";
 const LOSS_EVERY_MS = 60_000;
 /** A file that is renamed during each pass is left to the task's last search. */
 const FOLLOW_PASSES = 3;
-/** Where logrotate's `copytruncate` and `extension` put a copy. A new file with any other number is more likely a worker's log. */
-const NEWEST_COPY = /\.[01]\.[a-z]+$/;
 const REASON = "gone before it was opened";
 const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctimeNs: 0n } as const;
 
@@ -260,7 +259,7 @@ export class NameEvidence {
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.
     if (newOwner !== undefined && path === logPath) return true;
-    if (path === logPath && NEWEST_COPY.test(path) && this.#log.rules.mayBeRotated(path)) return false;
+    if (path === logPath && mayBeNewestCopy(path) && this.#log.rules.mayBeRotated(path)) return false;
     const checkpoint = createUnseen(renamed, { fingerprint, seen: fingerprint.length }, context);
     if (newOwner !== undefined)
       this.#streams.dispatch(checkpoint, {
@@ -443,4 +442,10 @@ function mayBeNewFile(file: TrackedFile | undefined): boolean {
 function isNewRotated({ origin, classification }: Candidate): boolean {
   const isOfKnownStream = origin.kind === "new" && origin.emptyOrphan !== undefined;
   return classification?.kind === "rotated" && origin.kind !== "copy" && !isOfKnownStream;
+}
+
+/** Where logrotate's `copytruncate` and `extension` put a copy. A new file with any other number is more likely a worker's log. */
+function mayBeNewestCopy(path: string): boolean {
+  const { count = 0, extension = "" } = parseCounter(path) ?? {};
+  return count <= 1 && extension !== "";
 }
