@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { activePathsOf, withLowerCounters } from "../../base/patterns/rotated-names.ts";
+import { activePathsOf, parseCounter, withLowerCounters } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
@@ -89,14 +89,23 @@ export async function listCandidates(
     const own = checkpoints.find(file.stats).filter(isOwn);
     const ofLog = [
       ...(byLog.get(file.logPath) ?? []),
-      ...[...withLowerCounters(file.logPath), ...activePathsOf(file.logPath)].flatMap(
-        (path) => byPath.get(path) ?? [],
-      ),
+      ...earlierPaths(file.logPath).flatMap((path) => byPath.get(path) ?? []),
     ];
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
   });
+}
+
+/** Where a file's lines may have been read. A glob such as `*.log` lists `app.1.log` as a log of its own. */
+function earlierPaths(path: string): readonly string[] {
+  return [...withLowerCounters(path), ...activePathsOf(path), withoutInnerCounter(path) ?? []].flat();
+}
+
+/** `app.log` for `app.1.log`. */
+function withoutInnerCounter(path: string): string | undefined {
+  const { stem, extension } = parseCounter(path) ?? {};
+  return extension ? stem + extension : undefined;
 }
 
 /**
@@ -262,11 +271,11 @@ function checkpointOf(
 }
 
 /** Whether a rotation or a copy-up that the task has not seen yet has moved the stream to this file, which has the stream's known bytes. */
-function hasMovedTo(checkpoint: Checkpoint, { role, stats, listing, context }: Candidate): boolean {
+function hasMovedTo(checkpoint: Checkpoint, { path, role, stats, listing, context }: Candidate): boolean {
   const { writtenAtMs, archiveKey, fingerprint, tail, offset } = checkpoint;
   const mount = role === "live" ? context.deps.scans.mounts.mountOf(checkpoint.path) : undefined;
   const mayBeCopiedUp = mount !== undefined && mayRenumber(mount, checkpoint) && !isDetached(checkpoint);
-  if (role !== "rotated" && !mayBeCopiedUp) return false;
+  if (role !== "rotated" && withoutInnerCounter(path) !== checkpoint.path && !mayBeCopiedUp) return false;
   // A finished file may have got a late line, but not after the task has seen it go.
   const isSettled = archiveKey !== undefined || (isDone(checkpoint) && checkpoint.presence !== "present");
   if (isSettled) return false;

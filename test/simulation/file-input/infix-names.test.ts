@@ -92,3 +92,16 @@ test("another program's file is not taken for the copy of an unseen log", async 
     await assertHolds({ ...infix, glob: "a.log", ops: [...shipped, ...offline, poll] });
   }
 });
+
+suite("a replay finds withheld lines in a copy that the task has not seen yet", () => {
+  const sampled = { ...infix, format: "text", rules: { oneIn: 5 } } as const;
+  const replay = { op: "replay withheld" } as const;
+  for (const glob of ["*.log", "a.log"])
+    for (const [name, last] of Object.entries({ "": [], ", and that has unread lines": [append] }))
+      test(`under ${glob}${name}`, async () => {
+        const ops = [{ ...append, lines: 4 }, poll, ackAll, ...last, copytruncate, replay];
+        const { violation, replayed } = await simulate({ ...sampled, glob, ops });
+        assert.equal(violation, undefined);
+        assert.ok(replayed > 0);
+      });
+});
