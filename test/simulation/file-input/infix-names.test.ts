@@ -105,3 +105,11 @@ suite("a replay finds withheld lines in a copy that the task has not seen yet", 
         assert.ok(replayed > 0);
       });
 });
+
+test("the watermark waits for a file that is rotated while the first scan matches the glob", async () => {
+  for (let afterCalls = 0; afterCalls < 20; afterCalls += 1) {
+    const ops = [append, { op: "poll", afterCalls, during: [rotate, append] } as const, ackAll];
+    await assertHolds({ naming: "infix", barriers: "urgent", ops });
+    await assertHolds({ naming: "numbered", glob: "*.log*", barriers: "urgent", ops });
+  }
+});

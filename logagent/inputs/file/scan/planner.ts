@@ -117,8 +117,8 @@ export class ScanPlanner {
     readonly blindWindowOf?: BlindWindowRule;
   }): Promise<ScanPlan> {
     const streams = this.#streams;
-    const { timing } = this.#context;
-    const { clock } = this.#context.deps;
+    const { timing, entry } = this.#context;
+    const { clock, checkpoints } = this.#context.deps;
     const atMs = clock.wallMs();
     const startedAtMs = clock.monotonicMs();
     const findings = noFindings();
@@ -138,13 +138,19 @@ export class ScanPlanner {
       this.#hasWaitingMoves = await moveToMatchedPaths(streams, { ...options, isFirst: this.#isFirstSearch });
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
+    const isNewEntry = !checkpoints.wasApplied(entry.path);
     for (const [key, file] of present) {
       const open = streams.context.deps.registry.fileOf(file.stats);
       if (open !== undefined && open.mtimeMs !== msOf(file.stats.mtimeNs)) {
         if (Number(file.stats.size) === open.size) open.noteTimes();
         streams.quiet.check(open);
       }
-      findings.scanResults.set(key, scanResultOf(key, file, streams));
+      const result = scanResultOf(key, file, streams);
+      findings.scanResults.set(key, result);
+      // The file that was listed under this name may have moved to another matching one. Only later scans search for such files.
+      const createdMs = msOf(file.stats.birthtimeNs);
+      if (isNewEntry && createdMs > atMs && createdMs <= clock.wallMs())
+        findings.racedPaths.add(result.logPath);
       if (slice.isOver) await slice.yieldTurn(options);
     }
     await streams.neighbors.listWanted(present);
