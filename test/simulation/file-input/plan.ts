@@ -142,6 +142,16 @@ export function catchAllScenarioOf(seed: number, delivery: Settings["delivery"])
   }
 }
 
+/** An ordinary, supported scenario in which `a.log` is rotated to `a.0.log`. Half of the seeds have inotify. */
+export function extensionScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  for (let next = seed; ; next = rng.below(VARIANT_SEED_OFFSET)) {
+    const scenario = withinSupportedConditions({ ...ordinaryScenarioOf(next, delivery), naming: "infix" });
+    if (!["*.log", "**/*.log", "a.log"].includes(scenario.glob ?? "")) continue;
+    return { ...scenario, ...(seed % 2 === 1 && { inotify: {} }) };
+  }
+}
+
 /** An ordinary, supported scenario in which a symlink has its own entry, and a catch-all entry matches its targets. */
 export function linkedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const rng = new Rng(seed + VARIANT_SEED_OFFSET);

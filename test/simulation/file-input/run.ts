@@ -3,6 +3,7 @@ import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/ru
 import { invariantOf } from "../../support/simulation/violation.ts";
 import {
   catchAllScenarioOf,
+  extensionScenarioOf,
   idleScenarioOf,
   jobScenarioOf,
   linkedScenarioOf,
@@ -51,12 +52,27 @@ const { values } = parseArgs({
     linked: { type: "boolean", default: false },
     /** Ordinary histories in which a job overwrites its log during an outage. */
     jobs: { type: "boolean", default: false },
+    /** Ordinary histories with names such as `a.0.log`, as logrotate's `extension` makes. */
+    extension: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
   },
 });
 
+/** The first one whose flag is given applies. */
+const VARIANTS = {
+  watched: watchedScenarioOf,
+  "catch-all": catchAllScenarioOf,
+  linked: linkedScenarioOf,
+  jobs: jobScenarioOf,
+  extension: extensionScenarioOf,
+  scripted: scriptedScenarioOf,
+  idle: idleScenarioOf,
+  unreadable: unreadableScenarioOf,
+  ordinary: ordinaryScenarioOf,
+  supported: supportedScenarioOf,
+};
 const SEEDS_PER_SAVE = 100;
 const NO_TOTAL = {
   nextSeed: 1,
@@ -69,36 +85,12 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (
-  [
-    "watched",
-    "catch-all",
-    "linked",
-    "jobs",
-    "scripted",
-    "idle",
-    "unreadable",
-    "ordinary",
-    "supported",
-  ] as const
-).find((name) => values[name]);
+const variant = (Object.keys(VARIANTS) as (keyof typeof VARIANTS)[]).find((name) => values[name]);
 const totalPath =
   values.total ??
   `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
 
-const generate = variant
-  ? {
-      watched: watchedScenarioOf,
-      "catch-all": catchAllScenarioOf,
-      linked: linkedScenarioOf,
-      jobs: jobScenarioOf,
-      scripted: scriptedScenarioOf,
-      idle: idleScenarioOf,
-      ordinary: ordinaryScenarioOf,
-      unreadable: unreadableScenarioOf,
-      supported: supportedScenarioOf,
-    }[variant]
-  : scenarioOf;
+const generate = variant ? VARIANTS[variant] : scenarioOf;
 const { MODEL_SEED } = process.env;
 const countFrom = values["count-from"];
 if (MODEL_SEED !== undefined) process.exitCode = await runOne(Number(MODEL_SEED));

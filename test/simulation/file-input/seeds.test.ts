@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf, watchedScenarioOf } from "./plan.ts";
+import {
+  extensionScenarioOf,
+  ordinaryScenarioOf,
+  scenarioOf,
+  supportedScenarioOf,
+  watchedScenarioOf,
+} from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -12,8 +18,13 @@ const SEEDS = {
 };
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
-const SUPPORTED_SEEDS = 50;
-const WATCHED_SEEDS = seedCount({ ci: 50, all: 100 });
+/** The flag of run.ts, the generator, and the number of seeds. */
+const VARIANTS = [
+  ["--ordinary", ordinaryScenarioOf, SEEDS_PER_TEST],
+  ["--supported", supportedScenarioOf, 50],
+  ["--watched", watchedScenarioOf, seedCount({ ci: 50, all: 100 })],
+  ["--extension", extensionScenarioOf, seedCount({ ci: 50, all: 100 })],
+] as const;
 /** A run proves something only if this much happens per seed, on average. */
 const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };
 const SILENT = "the watermark passes only lines that are accounted for";
@@ -45,29 +56,14 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
       });
     }
 
-    test(`raises no false alarm in ${SEEDS_PER_TEST} ordinary histories [slow]`, async () => {
-      for (let seed = firstSeed; seed < firstSeed + SEEDS_PER_TEST; seed += 1) {
-        const outcome = await simulate(ordinaryScenarioOf(seed, delivery));
-        if (outcome.violation !== undefined)
-          assert.fail(`seed ${seed} --ordinary\n${report(await shrink(outcome))}`);
-      }
-    });
-
-    test(`keeps its invariants for ${SUPPORTED_SEEDS} seeds within the supported conditions [slow]`, async () => {
-      for (let seed = firstSeed; seed < firstSeed + SUPPORTED_SEEDS; seed += 1) {
-        const outcome = await simulate(supportedScenarioOf(seed, delivery));
-        if (outcome.violation !== undefined)
-          assert.fail(`seed ${seed} --supported\n${report(await shrink(outcome))}`);
-      }
-    });
-
-    test(`keeps its invariants for ${WATCHED_SEEDS} seeds with inotify [slow]`, async () => {
-      for (let seed = firstSeed; seed < firstSeed + WATCHED_SEEDS; seed += 1) {
-        const outcome = await simulate(watchedScenarioOf(seed, delivery));
-        if (outcome.violation !== undefined)
-          assert.fail(`seed ${seed} --watched\n${report(await shrink(outcome))}`);
-      }
-    });
+    for (const [flag, generate, count] of VARIANTS)
+      test(`keeps its invariants for ${count} seeds of ${flag} [slow]`, async () => {
+        for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
+          const outcome = await simulate(generate(seed, delivery));
+          if (outcome.violation !== undefined)
+            assert.fail(`seed ${seed} ${flag}\n${report(await shrink(outcome))}`);
+        }
+      });
 
     test("keeps its invariants for a few seeds, and replays them", async () => {
       for (const seed of [3, 7, 10, 11]) {
