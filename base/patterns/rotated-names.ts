@@ -198,6 +198,12 @@ export function parseCounter(path: string): CountedPath | undefined {
   return stem === undefined ? undefined : { stem, count: Number(count), extension };
 }
 
+/** `app.log` for `app.2.log`. */
+export function withoutInnerCounter(path: string): string | undefined {
+  const { stem, extension } = parseCounter(path) ?? {};
+  return extension ? stem + extension : undefined;
+}
+
 /** The paths that a file may have had at earlier rotations: `app.log.0` and `app.log.1` for `app.log.2`. */
 export function withLowerCounters(path: string): readonly string[] {
   const { stem, count = 0, extension } = parseCounter(path) ?? {};

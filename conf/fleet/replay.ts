@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
+import { activePathsOf, withoutInnerCounter } from "../../base/patterns/rotated-names.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { containerPathOf } from "../collect/pod-volumes.ts";
 import { expectedOfTopic } from "../collect/topic.ts";
@@ -95,12 +96,19 @@ export const NOT_STARTED: ReplayProgress = {
   notes: [],
 };
 
-/** Tests paths against a selection's `path`. Throws CodedError "EGLOB". */
+/**
+ * Tests paths against a selection's `path`. A file that was rotated before the agent first saw it has its rotated name as its path, and is
+ * selected with its log. Throws CodedError "EGLOB".
+ */
 export function pathMatcher(glob: string | undefined): (path: string) => boolean {
   if (glob === undefined) return () => true;
   const globs = compileGlob(glob, { dot: true });
-  return (path) =>
-    [path, containerPathOf(path) ?? []].flat().some((one) => one === glob || matchesAny(globs, one));
+  const matches = (path: string | undefined) =>
+    path !== undefined && (path === glob || matchesAny(globs, path));
+  const isSelected = (path: string | undefined) =>
+    path !== undefined &&
+    (matches(path) || [withoutInnerCounter(path), ...activePathsOf(path)].some(matches));
+  return (path) => isSelected(path) || isSelected(containerPathOf(path));
 }
 
 /** An agent before 0.4.0 would ignore `isWithheld` and send every line, so such a request gets a form that it rejects. */

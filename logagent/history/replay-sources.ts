@@ -3,10 +3,12 @@
  * dates them, opens those that may have lines to send, and bisects them by their timestamps. What it cannot send, it reports.
  */
 
+import { dirname, join } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { memoize } from "../../base/memoize.ts";
+import { changingPartOf, sourceOfArchive } from "../../base/patterns/rotated-names.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
@@ -180,10 +182,19 @@ function mustListAgain(
 }
 
 /** Keeps a disk error for the findings. Throws an abort or a bug. */
-function noteError(error: unknown, search: TimeSearch): void {
+function noteError(error: unknown, file: Candidate, search: TimeSearch): void {
   search.signal.throwIfAborted();
   if (errorCode(error) === undefined) throw error;
-  search.errors.push(error);
+  if (errorCode(error) !== "EUNREADABLE" || !hasListedOriginal(file)) search.errors.push(error);
+}
+
+/** An archive is unreadable while it is being written, but its original has the same lines. */
+function hasListedOriginal({ path, stats, listing }: Candidate): boolean {
+  const original = sourceOfArchive(path);
+  return (
+    original !== path &&
+    listing.some((one) => one.path === original && one.stats.mtimeNs <= stats.birthtimeNs)
+  );
 }
 
 /** The files of each log, oldest first. */
@@ -200,7 +211,7 @@ async function listLogs(search: TimeSearch): Promise<readonly (readonly [string,
         } catch (error) {
           // A file that only has a similar name may be another program's, and need not be readable.
           const mayBeForeign = candidate.role === "candidate" && errorCode(error) === "EUNREADABLE";
-          if (!mayBeForeign) noteError(error, search);
+          if (!mayBeForeign) noteError(error, candidate, search);
         }
       }
       dated.sort((a, b) => a.firstMs - b.firstMs);
@@ -277,8 +288,9 @@ async function* sourcesOfLog(
         (await mayHaveOwedLines(dated, search));
       const file = mustOpen ? opened.use(await openStored(dated.candidate, search)) : undefined;
       if (file !== undefined) sources = await sourcesOfFile(file, dated, search);
+      else if (mustOpen) noteAmbiguous(dated.candidate, search);
     } catch (error) {
-      noteError(error, search);
+      noteError(error, dated.candidate, search);
       continue;
     }
     handled.set(key, dated);
@@ -287,6 +299,17 @@ async function* sourcesOfLog(
       yield source;
     }
   }
+}
+
+/** Call this for a file of the time range that is not known to belong to the entry. */
+function noteAmbiguous({ path, logPath, role, stats, context }: Candidate, search: TimeSearch): void {
+  const { suffix, template } = changingPartOf(path);
+  if (role !== "candidate" || suffix === "" || stats.size === 0n || context.isForeign(path)) return;
+  if (search.goal.kind !== "send-all" || !search.isWantedPath(logPath)) return;
+  const names = join(dirname(path), template.replace(/[#@]/g, "*"));
+  search.findings.notes.add(
+    `${logPath}: files named like ${names} are not sent, because they may be another program's. If they are its rotated files, set "rotated" in the entry`,
+  );
 }
 
 /** Whether a file may have lines of the time range. `next` is the file that follows it in its log. */

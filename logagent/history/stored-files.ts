@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { activePathsOf, parseCounter, withLowerCounters } from "../../base/patterns/rotated-names.ts";
+import { activePathsOf, withLowerCounters, withoutInnerCounter } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
@@ -13,7 +13,12 @@ import { bytesAt } from "../files/probe.ts";
 import { statOf } from "../files/stat.ts";
 import { hasMtimeOf, isArchive, msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
-import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
+import {
+  type Generation,
+  listGenerations,
+  OpenGeneration,
+  withOriginalLog,
+} from "../inputs/file/generations.ts";
 import { foreignStreamsOf, type SourceContext } from "../inputs/file/public.ts";
 import { hasFilters, protectsText } from "../pipeline/rules/selection.ts";
 import {
@@ -83,29 +88,19 @@ export async function listCandidates(
     for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const byPath = Map.groupBy(known, ({ path }) => path);
-  const listing = await listGenerations(context, known, { ...options, includesShared: true });
+  const generations = await listGenerations(context, known, { ...options, includesShared: true });
+  const listing = generations.map(withOriginalLog);
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
-    const ofLog = [
-      ...(byLog.get(file.logPath) ?? []),
-      ...earlierPaths(file.logPath).flatMap((path) => byPath.get(path) ?? []),
-    ];
+    const ofLog = [...file.possibleLogs].flatMap((log) => [
+      ...(byLog.get(log) ?? []),
+      ...[...withLowerCounters(log), ...activePathsOf(log)].flatMap((path) => byPath.get(path) ?? []),
+    ]);
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
   });
-}
-
-/** Where a file's lines may have been read. A glob such as `*.log` lists `app.1.log` as a log of its own. */
-function earlierPaths(path: string): readonly string[] {
-  return [...withLowerCounters(path), ...activePathsOf(path), withoutInnerCounter(path) ?? []].flat();
-}
-
-/** `app.log` for `app.1.log`. */
-function withoutInnerCounter(path: string): string | undefined {
-  const { stem, extension } = parseCounter(path) ?? {};
-  return extension ? stem + extension : undefined;
 }
 
 /**

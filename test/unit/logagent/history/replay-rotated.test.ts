@@ -1,0 +1,136 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
+import { pathMatcher } from "../../../../conf/fleet/replay.ts";
+import { MemorySink } from "../../../support/fakes/memory-sink.ts";
+import { openLog } from "./replayed-log.ts";
+
+const ALL = { isWithheld: false };
+const numbersOf = (lines: string[]) => lines.map((line) => Number(/n=(\d+)/.exec(line)?.[1]));
+const upTo = (count: number) => Array.from({ length: count }, (_, n) => n);
+
+/** Renumbers the rotated files, and compresses the log into the first one, with a new mtime. */
+function rotate(log: Awaited<ReturnType<typeof openLog>>, nameOf: (number: number) => string) {
+  const pathOf = (number: number) => log.fixture.path(nameOf(number));
+  mkdirSync(dirname(pathOf(1)), { recursive: true });
+  for (const number of [3, 2, 1])
+    if (existsSync(pathOf(number))) renameSync(pathOf(number), pathOf(number + 1));
+  if (!pathOf(1).endsWith(".gz")) return renameSync(log.path, pathOf(1));
+  writeFileSync(pathOf(1), gzipSync(readFileSync(log.path)));
+  rmSync(log.path);
+}
+
+suite("a replay finds the rotated files that the glob would match as logs of their own", () => {
+  for (const [glob, nameOf] of [
+    ["*.log", (n: number) => `a.${n}.log`],
+    ["*.log", (n: number) => `a.${n}.log.gz`],
+    ["*.log", (n: number) => `a-${n}.log.gz`],
+    ["*.log*", (n: number) => `a.${n}.log.gz`],
+    ["**/*.log", (n: number) => `2027-01/a-01-05-2027-${n}.log.gz`],
+  ] as const)
+    test(`${nameOf(1)} under ${glob}`, async () => {
+      await using log = await openLog();
+      await log.collect({ path: log.fixture.path(glob), sample: [{ oneIn: 10 }] });
+      for (let file = 0; file < 4; file += 1) {
+        if (file > 0) rotate(log, nameOf);
+        log.write(100);
+        await log.tick(70_000);
+      }
+      const withheld = await log.replay();
+      assert.deepEqual([withheld.lines, withheld.problems], [log.withheld(), ""]);
+      await log.collect({ path: log.fixture.path(glob) });
+      const { lines, problems, notes } = await log.replay({ ...ALL, path: log.path });
+      assert.deepEqual([numbersOf(lines), problems], [upTo(400), ""]);
+      assert.match(notes, /^[^\n]*\/a\.log: nothing before [^\n]*$/);
+    });
+});
+
+test("a worker's log keeps its own path in a replay", async () => {
+  await using log = await openLog();
+  for (const name of ["a.1.log", "a-2.log", "a.log"]) {
+    log.write(1);
+    renameSync(log.path, log.fixture.path(name));
+  }
+  await log.collect({ path: log.fixture.path("*.log") });
+  const sink = new MemorySink();
+  await log.replay(ALL, {}, { sink });
+  const placesOf = ({ arrived }: MemorySink) => arrived.map(({ path, fileId }) => `${path} ${fileId}`).sort();
+  assert.deepEqual(placesOf(sink), placesOf(log.fixture.sink));
+});
+
+suite("a log's path selects the files that were rotated before the agent started", () => {
+  for (const [glob, nameOf] of [
+    ["*.log*", (n: number) => `a.log.${n}`],
+    ["*.log", (n: number) => `a.${n}.log`],
+    ["*.log", (n: number) => `a.${n}.log.gz`],
+  ] as const)
+    test(`${nameOf(1)} under ${glob}`, async () => {
+      await using log = await openLog();
+      for (let file = 0; file < 3; file += 1) {
+        if (file > 0) rotate(log, nameOf);
+        log.write(10);
+      }
+      await log.collect({ path: log.fixture.path(glob) });
+      const { lines } = await log.replay({ ...ALL, path: log.path });
+      assert.deepEqual(
+        numbersOf(lines).sort((a, b) => a - b),
+        upTo(30),
+      );
+    });
+
+  test("but no other log", () => {
+    const paths = [
+      "/a.log.1",
+      "/a.2.log",
+      "/a.log-20270101",
+      "/old/a.log.1",
+      "/a-2.log",
+      "/a2.log",
+      "/b.log.1",
+    ];
+    assert.deepEqual(paths.filter(pathMatcher("/a.log")), paths.slice(0, 4));
+  });
+});
+
+test("a replay names the files that it leaves out because they may be another program's", async () => {
+  await using log = await openLog();
+  log.write(1);
+  renameSync(log.path, log.fixture.path("a-1.log"));
+  writeFileSync(`${log.path}.pid`, "17\n");
+  log.write(1);
+  await log.collect({});
+  const { lines, notes } = await log.replay(ALL);
+  assert.deepEqual(numbersOf(lines), [1]);
+  assert.deepEqual(notes.match(/named like \S+/g), [`named like ${log.fixture.path("a-*.log")}`]);
+});
+
+test("an incomplete archive fails a replay only if its original is gone", async () => {
+  await using log = await openLog();
+  log.write(100);
+  await log.collect({});
+  renameSync(log.path, `${log.path}.1`);
+  log.write(1);
+  await log.tick(70_000);
+  writeFileSync(`${log.path}.1.gz`, gzipSync(readFileSync(`${log.path}.1`)).subarray(0, 100));
+  const { lines, problems } = await log.replay(ALL);
+  assert.deepEqual([numbersOf(lines), problems], [upTo(101), ""]);
+  rmSync(`${log.path}.1`);
+  assert.match((await log.replay(ALL)).problems, /a\.log\.1\.gz/);
+});
+
+test("a replay that is stopped counts the records in flight, so its next run does not repeat them", async () => {
+  await using log = await openLog();
+  log.write(100);
+  await log.collect({});
+  const [progress, sink, stop] = [{}, new MemorySink({ autoAck: false }), new AbortController()];
+  const stopped = log.replay(ALL, progress, { sink, signal: stop.signal });
+  while (sink.unackedDeliveries === 0) await setTimeout(1);
+  stop.abort();
+  await setTimeout(1);
+  sink.ackAll();
+  const lines = [...(await stopped).lines, ...(await log.replay(ALL, progress)).lines];
+  assert.deepEqual(numbersOf(lines), upTo(100));
+});
