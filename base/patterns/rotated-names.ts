@@ -155,6 +155,11 @@ export function unambiguousActivePaths(path: string): readonly string[] {
   return unambiguousActiveNames(path.slice(nameAt)).map((name) => path.slice(0, nameAt) + name);
 }
 
+/** Like {@link unambiguousActivePaths}, but also `app.log` for `app.2.log`, which is rarely a worker's log. */
+export function likelyActivePaths(path: string): readonly string[] {
+  return unambiguousActivePaths(path).concat(withoutInnerCounter(path) ?? []);
+}
+
 /** The other paths in its directory that an archive or a rotated file may have been written at. */
 export function formerPaths(path: string): readonly string[] {
   return [uncompressedPath(path), ...unambiguousActivePaths(path)].filter((log) => log !== path);

@@ -117,7 +117,7 @@ export class FileOperations {
       world.rename(path, log);
     }
     // logrotate compresses and shreds only the files that it has named.
-    if (inode.paths.size !== 1 || !/[.-]\d+$/.test(path)) return;
+    if (inode.paths.size !== 1 || !/[.-]\d+$|\.\d\.log$/.test(path)) return;
     if (op.op === "compress") world.compress(path, op.zstd === true ? "zst" : "gz");
     if (op.op === "shred") this.#shred(inode);
   }

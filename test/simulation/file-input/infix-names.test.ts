@@ -57,14 +57,21 @@ for (const ms of [1_000, 30_000])
     assert.deepEqual({ violation, losses }, { violation: undefined, losses: 1 });
   });
 
-suite("the first copy of a log that the agent has only seen empty is a possible loss", () => {
-  for (const [when, before] of Object.entries({ "while the agent runs": [], "during a stop": [stop] }))
-    for (const after of [[], [{ op: "compress" }]] as const)
-      test(`${when}${after.length > 0 ? ", with compression" : ""}`, async () => {
-        const ops = [{ op: "create" } as const, poll, poll, ...before, append, copytruncate, ...after];
-        const { violation, losses } = await simulate({ ...infix, glob: "a.log", ops });
-        assert.deepEqual({ violation, losses }, { violation: undefined, losses: 1 });
-      });
+suite("the first copy of a log that the agent has only seen empty", () => {
+  for (const [when, before] of Object.entries({ "while the agent runs": [], "during a stop": [stop] })) {
+    const ops = [{ op: "create" } as const, poll, poll, ...before, append, copytruncate];
+    test(`is a possible loss ${when}`, async () => {
+      const { violation, losses } = await simulate({ ...infix, glob: "a.log", ops });
+      assert.deepEqual({ violation, losses }, { violation: undefined, losses: 1 });
+    });
+    test(`is shipped if it is compressed ${when}`, () =>
+      assertHolds({ ...infix, glob: "a.log", ops: [...ops, { op: "compress" }] }, { isLossless: true }));
+  }
+});
+
+suite("the random bytes of a shredded `a.0.log` are not shipped", () => {
+  for (const [when, ops] of Object.entries({ "if it is open": [poll], "if it is new": [] }))
+    test(when, () => assertHolds({ naming: "infix", ops: [append, rotate, ...ops, { op: "shred" }] }));
 });
 
 test("a worker's a.1.log that is replaced and renamed unseen is a possible loss", () => {
@@ -112,4 +119,22 @@ test("the watermark waits for a file that is rotated while the first scan matche
     await assertHolds({ naming: "infix", barriers: "urgent", ops });
     await assertHolds({ naming: "numbered", glob: "*.log*", barriers: "urgent", ops });
   }
+});
+
+test("an `a.1.log` that is older than the entry is no loss if it is compressed during a stop", () => {
+  const pause = { op: "wait", ms: 2_000 } as const;
+  const installation = [
+    stop,
+    append,
+    rotate,
+    rotate,
+    { op: "delete rotated" },
+    pause,
+    append,
+    start,
+  ] as const;
+  // As logrotate does with `delaycompress`.
+  const rotation = [pause, { op: "compress" }, rotate, pause, append] as const;
+  const ops = [...installation, poll, ackAll, poll, poll, stop, ...rotation];
+  return assertHolds({ ...infix, ops }, { isLossless: true });
 });

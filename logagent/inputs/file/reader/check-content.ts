@@ -1,7 +1,11 @@
 import { fstatSync } from "node:fs";
 import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isNamedAfter,
+  likelyActivePaths,
+  unambiguousActivePaths,
+} from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs } from "../../../files/directory-cache.ts";
 import {
   contentOf,
@@ -288,7 +292,7 @@ function isOverwritten(file: OpenFile): boolean {
 function isShredded(file: OpenFile): boolean {
   if (!isNoise(file.fd)) return false;
   const { path } = file;
-  return path === undefined || isRotated(file) || unambiguousActivePaths(path).length > 0;
+  return path === undefined || isRotated(file) || likelyActivePaths(path).length > 0;
 }
 
 /** Whether inotify shows that nothing was written between the last poll and a truncation. */

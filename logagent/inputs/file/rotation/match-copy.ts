@@ -1,6 +1,6 @@
 import { fstatSync } from "node:fs";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
-import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, likelyActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { beginsWith, type Digest } from "../../../files/digest.ts";
 import { contentOf, hashOf } from "../../../files/hash.ts";
 import { currentPath, wasDeletedAt } from "../../../files/open.ts";
@@ -105,7 +105,7 @@ export class OriginIndex {
     const checkpoints = [...places.keys().filter(isCandidate)];
     this.#byPath = Map.groupBy(checkpoints, ({ path }) => path);
     const empty = checkpoints.filter((one) => one.seen === 0 && this.isOrphan(one));
-    this.emptyRotatedOrphans = Map.groupBy(empty, ({ path }) => unambiguousActivePaths(path).at(-1));
+    this.emptyRotatedOrphans = Map.groupBy(empty, ({ path }) => likelyActivePaths(path).at(-1));
     this.#byHash = Map.groupBy(checkpoints, ({ fingerprint }) => fingerprint.hash);
     this.#headLengths = new Set(checkpoints.map(({ fingerprint }) => fingerprint.length));
   }
@@ -129,9 +129,7 @@ export class OriginIndex {
     const lengths = [...this.#headLengths].filter((length) => length > 0 && length <= head.byteLength);
     const alike = lengths.flatMap((length) => this.#byHash.get(hashOf(head.subarray(0, length)).hash) ?? []);
     const isOfLog = ({ path }: Checkpoint) =>
-      [logPath, ...unambiguousActivePaths(logPath)].some(
-        (log) => path === log || isNamedAfter(path, { log }),
-      );
+      [logPath, ...likelyActivePaths(logPath)].some((log) => path === log || isNamedAfter(path, { log }));
     const age = (checkpoint: Checkpoint) => ageOf({ checkpoint, place: { kind: "gone" } });
     // Since its last poll, an open file may have got its first bytes or been rewritten.
     const near = [alike, this.at(logPath), this.#byHash.get(NO_BYTES.hash) ?? []].flat();

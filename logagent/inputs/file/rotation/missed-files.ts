@@ -7,6 +7,7 @@ import {
   isCompressedName,
   isDate,
   isNamedAfter,
+  likelyActivePaths,
   parseCounter,
   parseRotatedName,
   unambiguousActiveNames,
@@ -425,13 +426,10 @@ export class MissedFiles {
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
   #isOfOtherLog({ path }: NamedFile, history: History): boolean {
     const { path: logPath, target, last, active } = history;
-    if (this.#search.context.entry.rotated === undefined && isInSharedOlddir(path, history)) return true;
+    if (this.#search.context.entry.rotated === undefined && isArchiveOfOtherLog(path, history)) return true;
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
-    const logsOf = (one: string) => [
-      one.replace(/-[^-/]+$/, extname(logPath)),
-      ...unambiguousActivePaths(one),
-    ];
+    const logsOf = (one: string) => [one.replace(/-[^-/]+$/, extname(logPath)), ...likelyActivePaths(one)];
     const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
@@ -549,10 +547,12 @@ function between(fromNs: bigint, toNs: bigint): Interval {
   return { fromMs: msOf(fromNs), toMs: msOf(toNs) };
 }
 
-/** Whether it is another log's archive. A tool that rotates `app.log` to `old/app.log.1.gz` does not also rotate it to `old/web.log.1.gz`. */
-function isInSharedOlddir(path: string, { path: logPath, target, isNamingKnown }: History): boolean {
+/** A tool that rotates `app.log` to `app.log.1` does not also rotate it to `syslog.1.gz` or `old/web.log-20270101.gz`. */
+function isArchiveOfOtherLog(path: string, { path: logPath, target, isNamingKnown }: History): boolean {
   if (!isNamingKnown || target !== undefined || !isCompressedName(path)) return false;
-  if (dirname(path) === dirname(logPath) || isNamedAfter(path, { log: logPath })) return false;
+  if (isNamedAfter(path, { log: logPath })) return false;
+  if (dirname(path) === dirname(logPath))
+    return parseCounter(uncompressedPath(path))?.extension === "" && !hasStem(path, logPath);
   // Someone may have saved this log as `incident-20270101.log`.
   return unambiguousActiveNames(basename(uncompressedPath(path))).some(
     (log) => basename(path).startsWith(log) || statOf(join(dirname(logPath), log)) !== undefined,

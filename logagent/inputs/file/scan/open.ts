@@ -2,7 +2,11 @@ import { type BigIntStats, closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import { isCompressedName, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  likelyActivePaths,
+  unambiguousActivePaths,
+} from "../../../../base/patterns/rotated-names.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { decompress, isCompressed, whyUnreadable } from "../../../files/decompress.ts";
 import { digestOfFile } from "../../../files/digest.ts";
@@ -506,7 +510,7 @@ function byContent(
 ): Checkpoint | undefined {
   const { probe, stats, logPath } = file;
   const plain = known.filter(({ isCompressed }) => isCompressed !== true);
-  const isRotated = () => file.path !== logPath || unambiguousActivePaths(file.path).length > 0;
+  const isRotated = () => file.path !== logPath || likelyActivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&

@@ -190,6 +190,18 @@ suite("a program's other output is not taken for a missed log", () => {
       await scenario.assertShipped();
     });
 
+  test("if the archives of syslog are all that is left of it, as after `nocreate`", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("*.log");
+    await scenario.whileDown(async () => {
+      await scenario.move("app.log", "app.log.1");
+      await scenario.writeForeign("syslog");
+      await scenario.move("syslog", "syslog.1.gz");
+    });
+    await scenario.assertShipped();
+  });
+
   test("but an archive is reported if the log was rotated to such a name too", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
@@ -244,4 +256,31 @@ suite("a program's other output is not taken for a missed log", () => {
     });
     await scenario.assertShipped({ lossRecords: 1 });
   });
+});
+
+test("the archives of app.log are not taken for missed files of an app.1.log that is older than the entry", async () => {
+  await using scenario = await Scenario.open();
+  const archive = (number: number) => scenario.fixture.path(`app.${number}.log.gz`);
+  let rotations = 0;
+  const rotate = async () => {
+    for (let number = rotations + 1; number > 1; number -= 1)
+      renameSync(archive(number), archive(number + 1));
+    await scenario.move("app.1.log", "app.2.log.gz");
+    await scenario.move("app.log", "app.1.log");
+    await scenario.write("app.log");
+    rotations += 1;
+  };
+  await scenario.write("app.1.log");
+  await scenario.start("*.log");
+  await scenario.write("app.log");
+  await scenario.settle();
+  for (const _ of [1, 2]) {
+    await rotate();
+    await scenario.settle();
+  }
+  await scenario.whileDown(async () => {
+    await rotate();
+    await rotate();
+  });
+  await scenario.assertShipped();
 });
