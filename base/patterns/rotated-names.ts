@@ -37,7 +37,10 @@ const DATES_FROM = 10_000;
 /** A number up to this is a rotation counter. A larger one may be a port or a process id. */
 const SMALL_NUMBER_MAX = 99;
 
+/** A small number after a dot, and at most one extension. */
 const COUNTED = /^(.*)\.(\d\d?)(\.[a-z]+)?$/;
+/** A number after this is more likely part of a date, a version or an address than a counter: `10.0.0.1.log`. */
+const ENDS_IN_NUMBER = /[._-]\d+$/;
 
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;
@@ -205,8 +208,14 @@ export function parseCounter(path: string): CountedPath | undefined {
 
 /** `app.log` for `app.2.log`. */
 export function withoutInnerCounter(path: string): string | undefined {
-  const { stem, extension } = parseCounter(path) ?? {};
-  return extension ? stem + extension : undefined;
+  const { stem = "", extension } = parseCounter(path) ?? {};
+  return extension && !ENDS_IN_NUMBER.test(stem) ? stem + extension : undefined;
+}
+
+/** True for `syslog.2`. */
+export function hasAppendedCounter(path: string): boolean {
+  const { stem = "", extension } = parseCounter(path) ?? {};
+  return extension === "" && !ENDS_IN_NUMBER.test(stem);
 }
 
 /** The paths that a file may have had at earlier rotations: `app.log.0` and `app.log.1` for `app.log.2`. */

@@ -8,12 +8,12 @@ import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { memoize } from "../../base/memoize.ts";
-import { changingPartOf, sourceOfArchive } from "../../base/patterns/rotated-names.ts";
+import { changingPartOf, isCompressedName, uncompressedPath } from "../../base/patterns/rotated-names.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { statOf } from "../files/stat.ts";
-import { fileKeyOf, msOf } from "../files/times.ts";
+import { fileKeyOf, mayBeGrowing, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
@@ -24,6 +24,7 @@ import {
   type Candidate,
   contextOf,
   findStored,
+  isAmbiguous,
   listCandidates,
   openStored,
   readHead,
@@ -156,7 +157,7 @@ export async function* timeSources(selection: Selection, options: Search): Async
   for (let listings = 1; ; listings += 1) {
     const handledBefore = search.handled.size;
     search.errors = [];
-    for (const [logPath, files] of await listLogs(search)) yield* sourcesOfLog(logPath, files, search);
+    for (const files of await listLogs(search)) yield* sourcesOfLog(files, search);
     if (!mustListAgain(search, { listings, handledBefore })) break;
     // An archive may be unreadable because it is still being written.
     if (search.errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, options);
@@ -185,24 +186,24 @@ function mustListAgain(
 function noteError(error: unknown, file: Candidate, search: TimeSearch): void {
   search.signal.throwIfAborted();
   if (errorCode(error) === undefined) throw error;
-  if (errorCode(error) !== "EUNREADABLE" || !hasListedOriginal(file)) search.errors.push(error);
+  if (errorCode(error) !== "EUNREADABLE" || !isBeingCompressed(file)) search.errors.push(error);
 }
 
 /** An archive is unreadable while it is being written, but its original has the same lines. */
-function hasListedOriginal({ path, stats, listing }: Candidate): boolean {
-  const original = sourceOfArchive(path);
+function isBeingCompressed({ path, stats, listing, context }: Candidate): boolean {
+  if (!isCompressedName(path) || !mayBeGrowing(stats, context.deps.clock.wallMs())) return false;
+  const original = listing.find((one) => one.path === uncompressedPath(path));
   return (
-    original !== path &&
-    listing.some((one) => one.path === original && one.stats.mtimeNs <= stats.birthtimeNs)
+    original?.role === "rotated" && original.stats.size > 0n && original.stats.mtimeNs <= stats.birthtimeNs
   );
 }
 
-/** The files of each log, oldest first. */
-async function listLogs(search: TimeSearch): Promise<readonly (readonly [string, readonly DatedFile[]])[]> {
-  const logs: [logPath: string, files: readonly DatedFile[]][] = [];
+/** The files of each log, oldest first. So are the logs, because `app-1.log.gz` is listed as one, and may precede `app.log`. */
+async function listLogs(search: TimeSearch): Promise<readonly (readonly DatedFile[])[]> {
+  const logs: (readonly DatedFile[])[] = [];
   for (const context of [...search.runtime.scanned.values()]) {
     const candidates = await listCandidates(context, search.isWantedPath, search);
-    for (const [logPath, files] of Map.groupBy(candidates, (one) => one.logPath)) {
+    for (const files of Map.groupBy(candidates, (one) => one.logPath).values()) {
       const byMtime = files.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs));
       const dated: DatedFile[] = [];
       for (const [index, candidate] of byMtime.entries()) {
@@ -214,11 +215,14 @@ async function listLogs(search: TimeSearch): Promise<readonly (readonly [string,
           if (!mayBeForeign) noteError(error, candidate, search);
         }
       }
-      dated.sort((a, b) => a.firstMs - b.firstMs);
-      logs.push([logPath, dated]);
+      if (dated.length > 0) logs.push(dated.sort(oldestFirst));
     }
   }
-  return logs;
+  return logs.sort((a, b) => oldestFirst(a[0]!, b[0]!));
+}
+
+function oldestFirst(a: DatedFile, b: DatedFile): number {
+  return a.firstMs - b.firstMs || Number(a.candidate.stats.mtimeNs - b.candidate.stats.mtimeNs);
 }
 
 /** A log's entry and a catch-all entry may both list a file. Only its content tells whose it is. */
@@ -267,16 +271,8 @@ function startByFileTimes({ stats, role }: Candidate, previous: Candidate | unde
 }
 
 /** The sources in those files of a log that no earlier listing has handled. A file stays open while its sources are in use. */
-async function* sourcesOfLog(
-  logPath: string,
-  files: readonly DatedFile[],
-  search: TimeSearch,
-): AsyncGenerator<ReplaySource> {
-  const { handled, examined, oldestMs } = search;
-  // If no file could be read, the log may go back to any time.
-  const beginsMs = files[0]?.earliestMs ?? 0;
-  oldestMs.set(logPath, Math.min(beginsMs, oldestMs.get(logPath) ?? beginsMs));
-
+async function* sourcesOfLog(files: readonly DatedFile[], search: TimeSearch): AsyncGenerator<ReplaySource> {
+  const { handled, examined } = search;
   for (const [index, dated] of files.entries()) {
     const key = listedKeyOf(dated.candidate);
     if (handled.has(key)) continue;
@@ -289,7 +285,9 @@ async function* sourcesOfLog(
       const file = mustOpen ? opened.use(await openStored(dated.candidate, search)) : undefined;
       if (file !== undefined) sources = await sourcesOfFile(file, dated, search);
       else if (mustOpen) noteAmbiguous(dated.candidate, search);
+      noteStart(dated, file, search);
     } catch (error) {
+      noteStart(dated, undefined, search);
       noteError(error, dated.candidate, search);
       continue;
     }
@@ -301,12 +299,25 @@ async function* sourcesOfLog(
   }
 }
 
+/** Only an open file's log is certain. Any other file that begins before the range may cover it for each of its possible logs. */
+function noteStart(
+  { candidate, earliestMs }: DatedFile,
+  file: StoredFile | undefined,
+  search: TimeSearch,
+): void {
+  const { oldestMs, selection, isWantedPath } = search;
+  const mayCover = file === undefined && earliestMs <= selection.sinceMs;
+  for (const log of mayCover ? candidate.possibleLogs : [(file ?? candidate).logPath])
+    if (isWantedPath(log)) oldestMs.set(log, Math.min(earliestMs, oldestMs.get(log) ?? earliestMs));
+}
+
 /** Call this for a file of the time range that is not known to belong to the entry. */
-function noteAmbiguous({ path, logPath, role, stats, context }: Candidate, search: TimeSearch): void {
+function noteAmbiguous(file: Candidate, search: TimeSearch): void {
+  const { path, logPath, stats } = file;
   const { suffix, template } = changingPartOf(path);
-  if (role !== "candidate" || suffix === "" || stats.size === 0n || context.isForeign(path)) return;
+  if (!isAmbiguous(file) || suffix === "" || stats.size === 0n) return;
   if (search.goal.kind !== "send-all" || !search.isWantedPath(logPath)) return;
-  const names = join(dirname(path), template.replace(/[#@]/g, "*"));
+  const names = join(dirname(path), `${template.replace(/[#@]/g, "*")}*`);
   search.findings.notes.add(
     `${logPath}: files named like ${names} are not sent, because they may be another program's. If they are its rotated files, set "rotated" in the entry`,
   );

@@ -34,7 +34,10 @@ const SKIP_BYTES_MIN = 1024 * 1024;
 /** Finding a timestamp can take 10 µs, and a live line needs several turns of the event loop. */
 const RECORDS_PER_TURN = 256;
 const ACK_POLL_MS = 1_000;
+/** How long a stopped or canceled replay waits for its records in flight. A healthy sink needs less. */
 const STOP_WAIT_MS = 1_000;
+const STOP_POLL_MS = 10;
+const NEVER = new AbortController().signal;
 /** The last byte of a newline in any encoding, or none outside the chunk. */
 const LINE_ENDS: ReadonlySet<number | undefined> = new Set([0x0a, 0x00, undefined]);
 
@@ -299,13 +302,11 @@ class ReplayAcks implements ShippedFile {
   /** Resolves when this many more bytes are acknowledged or rejected. After an abort it still waits briefly, or the next run would repeat them. */
   async settled(bytes: number): Promise<void> {
     const { signal, clock } = this.#sending;
-    while (this.#settledBytes < bytes && !signal.aborted) await this.#changed.pause(ACK_POLL_MS, signal);
+    const isSettled = () => this.#settledBytes >= bytes;
+    while (!isSettled() && !signal.aborted) await this.#changed.pause(ACK_POLL_MS, signal);
     const untilMs = clock.monotonicMs() + STOP_WAIT_MS;
-    while (this.#settledBytes < bytes) {
-      const leftMs = untilMs - clock.monotonicMs();
-      if (leftMs <= 0) signal.throwIfAborted();
-      await this.#changed.pause(leftMs, new AbortController().signal);
-    }
+    while (!isSettled() && clock.monotonicMs() < untilMs) await clock.sleep(STOP_POLL_MS, { signal: NEVER });
+    if (!isSettled()) signal.throwIfAborted();
     this.#settledBytes -= bytes;
   }
 }

@@ -13,12 +13,7 @@ import { bytesAt } from "../files/probe.ts";
 import { statOf } from "../files/stat.ts";
 import { hasMtimeOf, isArchive, msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
-import {
-  type Generation,
-  listGenerations,
-  OpenGeneration,
-  withOriginalLog,
-} from "../inputs/file/generations.ts";
+import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
 import { foreignStreamsOf, type SourceContext } from "../inputs/file/public.ts";
 import { hasFilters, protectsText } from "../pipeline/rules/selection.ts";
 import {
@@ -89,7 +84,7 @@ export async function listCandidates(
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const byPath = Map.groupBy(known, ({ path }) => path);
   const generations = await listGenerations(context, known, { ...options, includesShared: true });
-  const listing = generations.map(withOriginalLog);
+  const listing = generations.map(withLogOfCheckpoint);
   return listing.flatMap((file) => {
     if (isOfOtherLog(file)) return [];
     const own = checkpoints.find(file.stats).filter(isOwn);
@@ -101,6 +96,15 @@ export async function listCandidates(
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
   });
+}
+
+/** A glob such as `*.log` lists `app.1.log` as a live log, but its checkpoint may show that it was `app.log`. */
+function withLogOfCheckpoint(file: Generation): Generation {
+  const { logPath, possibleLogs, stats, context } = file;
+  if (file.role !== "live" || possibleLogs.size === 1) return file;
+  const paths = context.deps.checkpoints.find(stats).map(({ path }) => path);
+  const log = paths.find((path) => possibleLogs.has(path));
+  return log === undefined || paths.includes(logPath) ? file : { ...file, logPath: log, role: "rotated" };
 }
 
 /**
@@ -190,6 +194,13 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   };
 }
 
+/** Whether only its name or place links the file to its log, and nothing says that it is another's. */
+export function isAmbiguous({ path, role, context }: Candidate): boolean {
+  return (
+    role === "candidate" && !context.isForeign(path) && excludedPaths(context.patterns)?.has(path) !== true
+  );
+}
+
 function isOfEntryByName({ path, logPath, role, context }: Candidate): boolean {
   if (role === "candidate" || excludedPaths(context.patterns)?.has(path) === true) return false;
   // A log's entry looks into a subdirectory only while the log exists.
@@ -224,9 +235,9 @@ export async function findStored(
   // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
   for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
     const candidates = await listCandidates(context, (path) => path === checkpoint.path, options);
-    const isLikely = (one: Candidate) => Number(isFileOf(checkpoint, one));
+    const rankOf = (one: Candidate) => (isFileOf(checkpoint, one) ? -1 : mtimeDistanceMs(checkpoint, one));
     let isComplete = true;
-    for (const candidate of candidates.toSorted((a, b) => isLikely(b) - isLikely(a))) {
+    for (const candidate of candidates.toSorted((a, b) => rankOf(a) - rankOf(b))) {
       try {
         if (!(await startsLike(candidate, [checkpoint], options))) continue;
         const file = await openStored(candidate, options);
@@ -257,12 +268,15 @@ function checkpointOf(
   const isCopy = (one: Checkpoint) =>
     one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size || hasMovedTo(one, candidate));
   // A job may write the same lines every night. Then only the modification times tell its logs apart.
-  const distanceMs = ({ writtenAtMs = 0 }: Checkpoint) =>
-    Math.abs(writtenAtMs - msOf(candidate.stats.mtimeNs));
+  const distanceMs = (one: Checkpoint) => mtimeDistanceMs(one, candidate);
   return (
     fitting.find((one) => isFileOf(one, candidate)) ??
     fitting.filter(isCopy).sort((a, b) => b.offset - a.offset || distanceMs(a) - distanceMs(b))[0]
   );
+}
+
+function mtimeDistanceMs({ writtenAtMs = 0 }: Checkpoint, { stats }: Generation): number {
+  return Math.abs(writtenAtMs - msOf(stats.mtimeNs));
 }
 
 /** Whether a rotation or a copy-up that the task has not seen yet has moved the stream to this file, which has the stream's known bytes. */

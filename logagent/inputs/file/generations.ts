@@ -5,14 +5,11 @@ import { closeSync, statfsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import {
   activePathsOf,
   isCompressedName,
-  parseRotatedName,
   unambiguousActiveNames,
   unambiguousActivePaths,
-  uncompressedPath,
 } from "../../../base/patterns/rotated-names.ts";
 import { decompress, eachChunk, isCompressed, whyUnreadable } from "../../files/decompress.ts";
 import { toListedFile } from "../../files/directory-cache.ts";
@@ -23,7 +20,7 @@ import { realPathOf } from "../../files/stat.ts";
 import { fileKeyOf, type NamedFile } from "../../files/times.ts";
 import type { LinePipeline } from "../../pipeline/rules/line-pipeline.ts";
 import type { PipelineInput, PipelineOutput } from "../../pipeline/rules/types.ts";
-import { isCertainlyRotated, mayBeUnrelated } from "./rotation/classify.ts";
+import { isCertainlyRotated } from "./rotation/classify.ts";
 import { DirectoryView } from "./rotation/directory-view.ts";
 import { GlobMatcher } from "./scan/matches.ts";
 import { ageOf } from "./stream/age.ts";
@@ -36,8 +33,8 @@ const FREE_SPACE_SHARE = 1 / 4;
 export interface Generation extends NamedFile {
   /** The path at which it was written. */
   readonly logPath: string;
-  /** All logs that its name or inode points to. `logPath` is the most likely one. */
-  readonly possibleLogs: ReadonlySet<string>;
+  /** `logPath`, and other logs that its name or inode points to. `*.log` lists `app-1.log.gz` with `app-1.log`, but it may be of `app.log`. */
+  readonly possibleLogs: Set<string>;
   /** The context of the entry that owns `logPath`. */
   readonly context: SourceContext;
   /** `candidate`: its name or place fits a rotated file, but it may be another program's log. */
@@ -83,7 +80,6 @@ export async function listGenerations(
   const view = new DirectoryView(context, options);
   const { present, folders } = await new GlobMatcher(context).match(options);
   const files = new Map<string, Generation>();
-  const logsByFile = new Map<string, Set<string>>();
   const isWanted = (path: string) =>
     !context.isForeign(path) ||
     (options.includesShared === true && !context.matches(path) && context.deps.owners.selects(path));
@@ -91,7 +87,7 @@ export async function listGenerations(
     if (file === undefined || !isWanted(file.path)) return;
     const key = fileKeyOf(file.stats);
     const known = files.get(key);
-    const possibleLogs = getOrCompute(logsByFile, key, () => new Set()).add(logPath);
+    const possibleLogs = (known?.possibleLogs ?? new Set<string>()).add(logPath);
     if (known !== undefined && (known.role !== "candidate" || role === "candidate")) return;
     const folder = dirname(realPathOf(file.path) ?? file.path);
     files.set(key, { ...file, logPath, possibleLogs, context, role, folder });
@@ -147,25 +143,6 @@ export async function listGenerations(
     }
   }
   return [...files.values()];
-}
-
-/**
- * A glob such as `*.log` lists `app.1.log` and `app-1.log.gz` as logs of their own. Returns such a file as a rotated file of `app.log`, if its
- * checkpoint says so, or if its name does and it has never been a log.
- */
-export function withOriginalLog(file: Generation): Generation {
-  const { path, logPath, possibleLogs, stats, context } = file;
-  if (possibleLogs.size === 1 || uncompressedPath(path) !== logPath) return file;
-  const { checkpoints } = context.deps;
-  const readAs = checkpoints.find(stats)[0]?.path;
-  if (readAs === undefined ? checkpoints.hasPath(logPath) : readAs === logPath) return file;
-  const names = parseRotatedName(path).filter(
-    (name) => !mayBeUnrelated({ name, isCompressed: path !== logPath }, []),
-  );
-  const log =
-    possibleLogs.values().find((one) => one === readAs) ??
-    possibleLogs.values().find((one) => names.some(({ original }) => original === basename(one)));
-  return log === undefined ? file : { ...file, logPath: log, role: "rotated" };
 }
 
 /** Part of a generation's content. */

@@ -1,11 +1,7 @@
 import { fstatSync } from "node:fs";
 import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import {
-  isNamedAfter,
-  likelyActivePaths,
-  unambiguousActivePaths,
-} from "../../../../base/patterns/rotated-names.ts";
+import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs } from "../../../files/directory-cache.ts";
 import {
   contentOf,
@@ -30,7 +26,13 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
-import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
+import {
+  isCopiedSince,
+  isNamedLikeRotated,
+  mayBeMatchedCopy,
+  mayHaveCopy,
+  startsLikeLog,
+} from "../rotation/quick-search.ts";
 import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { isIdle } from "../stream/idle-rule.ts";
@@ -292,7 +294,7 @@ function isOverwritten(file: OpenFile): boolean {
 function isShredded(file: OpenFile): boolean {
   if (!isNoise(file.fd)) return false;
   const { path } = file;
-  return path === undefined || isRotated(file) || likelyActivePaths(path).length > 0;
+  return path === undefined || isRotated(file) || isNamedLikeRotated(path);
 }
 
 /** Whether inotify shows that nothing was written between the last poll and a truncation. */

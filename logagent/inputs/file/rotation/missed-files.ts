@@ -4,6 +4,7 @@ import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import {
   changingPartOf,
+  hasAppendedCounter,
   isCompressedName,
   isDate,
   isNamedAfter,
@@ -429,7 +430,11 @@ export class MissedFiles {
     if (this.#search.context.entry.rotated === undefined && isArchiveOfOtherLog(path, history)) return true;
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
-    const logsOf = (one: string) => [one.replace(/-[^-/]+$/, extname(logPath)), ...likelyActivePaths(one)];
+    const logsOf = (one: string) => [
+      one.replace(/-[^-/]+$/, extname(logPath)),
+      // A file with the log's own name is no rotated `app.log`, even if that name is `app.1.log`.
+      ...(beside === logPath ? unambiguousActivePaths(one) : likelyActivePaths(one)),
+    ];
     const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
@@ -552,7 +557,7 @@ function isArchiveOfOtherLog(path: string, { path: logPath, target, isNamingKnow
   if (!isNamingKnown || target !== undefined || !isCompressedName(path)) return false;
   if (isNamedAfter(path, { log: logPath })) return false;
   if (dirname(path) === dirname(logPath))
-    return parseCounter(uncompressedPath(path))?.extension === "" && !hasStem(path, logPath);
+    return hasAppendedCounter(uncompressedPath(path)) && !hasStem(path, logPath);
   // Someone may have saved this log as `incident-20270101.log`.
   return unambiguousActiveNames(basename(uncompressedPath(path))).some(
     (log) => basename(path).startsWith(log) || statOf(join(dirname(logPath), log)) !== undefined,

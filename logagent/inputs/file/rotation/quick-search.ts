@@ -6,6 +6,7 @@ import {
   isCompressedName,
   isNamedAfter,
   unambiguousActivePaths,
+  withoutInnerCounter,
 } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../../../files/directory-cache.ts";
 import { beginsWithHash, contentOf, hashOf } from "../../../files/hash.ts";
@@ -184,4 +185,10 @@ function isOtherLog(path: string, { path: log }: Checkpoint, context: SourceCont
 function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {
   const stats = statOf(path);
   return stats !== undefined && checkpoints.find(stats).some((checkpoint) => checkpoint.path === path);
+}
+
+/** True for `app.log.1`, and for `app.1.log` beside an `app.log`. */
+export function isNamedLikeRotated(path: string): boolean {
+  const log = withoutInnerCounter(path);
+  return unambiguousActivePaths(path).length > 0 || (log !== undefined && statOf(log) !== undefined);
 }

@@ -2,11 +2,7 @@ import { type BigIntStats, closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import {
-  isCompressedName,
-  likelyActivePaths,
-  unambiguousActivePaths,
-} from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { decompress, isCompressed, whyUnreadable } from "../../../files/decompress.ts";
 import { digestOfFile } from "../../../files/digest.ts";
@@ -43,7 +39,13 @@ import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
 import { isOwedByEarlierEntry } from "../rotation/other-entries.ts";
-import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
+import {
+  isCopiedSince,
+  isNamedLikeRotated,
+  mayBeMatchedCopy,
+  mayHaveCopy,
+  startsLikeLog,
+} from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, compare, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
@@ -510,7 +512,7 @@ function byContent(
 ): Checkpoint | undefined {
   const { probe, stats, logPath } = file;
   const plain = known.filter(({ isCompressed }) => isCompressed !== true);
-  const isRotated = () => file.path !== logPath || likelyActivePaths(file.path).length > 0;
+  const isRotated = () => file.path !== logPath || isNamedLikeRotated(file.path);
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&

@@ -147,7 +147,7 @@ export class ScanPlanner {
       }
       const result = scanResultOf(key, file, streams);
       findings.scanResults.set(key, result);
-      // The file that was listed under this name may have moved to another matching one. Only later scans search for such files.
+      // A file that is newer than the scan may have replaced the listed one. Only later scans search for where that has gone.
       const createdMs = msOf(file.stats.birthtimeNs);
       if (isNewEntry && createdMs > atMs && createdMs <= clock.wallMs())
         findings.racedPaths.add(result.logPath);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -104,21 +104,42 @@ test("a replay names the files that it leaves out because they may be another pr
   await log.collect({});
   const { lines, notes } = await log.replay(ALL);
   assert.deepEqual(numbersOf(lines), [1]);
-  assert.deepEqual(notes.match(/named like \S+/g), [`named like ${log.fixture.path("a-*.log")}`]);
+  assert.deepEqual(notes.match(/named like \S+/g), [`named like ${log.fixture.path("a-*.log*")}`]);
 });
 
-test("an incomplete archive fails a replay only if its original is gone", async () => {
+test("an incomplete archive fails a replay, unless it is being written beside its original", async () => {
   await using log = await openLog();
   log.write(100);
   await log.collect({});
   renameSync(log.path, `${log.path}.1`);
   log.write(1);
-  await log.tick(70_000);
-  writeFileSync(`${log.path}.1.gz`, gzipSync(readFileSync(`${log.path}.1`)).subarray(0, 100));
+  await log.tick(1000);
+  const writeArchive = () => {
+    writeFileSync(`${log.path}.1.gz`, gzipSync(readFileSync(`${log.path}.1`)).subarray(0, 100));
+    utimesSync(`${log.path}.1.gz`, new Date(), new Date(log.fixture.clock.wallMs() + 1000));
+  };
+  writeArchive();
   const { lines, problems } = await log.replay(ALL);
   assert.deepEqual([numbersOf(lines), problems], [upTo(101), ""]);
+  await log.tick(70_000);
+  assert.match((await log.replay(ALL)).problems, /a\.log\.1\.gz/);
+  writeArchive();
   rmSync(`${log.path}.1`);
   assert.match((await log.replay(ALL)).problems, /a\.log\.1\.gz/);
+});
+
+suite("a file that was never shipped keeps its own log, although it is named after another one", () => {
+  for (const name of ["a2.log.gz", "a-1.log.gz", "a.7.log"])
+    test(name, async () => {
+      await using log = await openLog();
+      log.write(1, "plain");
+      await log.collect({ path: log.fixture.path("*.log") });
+      writeFileSync(log.fixture.path(name), name.endsWith(".gz") ? gzipSync("other\n") : "other\n");
+      const sink = new MemorySink();
+      await log.replay({ ...ALL, untilMs: Date.now() + 60_000 }, {}, { sink });
+      const paths = sink.arrived.map(({ path }) => path).sort();
+      assert.deepEqual(paths, [log.path, log.fixture.path(name.replace(".gz", ""))].sort());
+    });
 });
 
 test("a replay that is stopped counts the records in flight, so its next run does not repeat them", async () => {

@@ -284,3 +284,33 @@ test("the archives of app.log are not taken for missed files of an app.1.log tha
   });
   await scenario.assertShipped();
 });
+
+suite("an unseen file is a possible loss, although its name has something like a counter", () => {
+  for (const [log, rotated, saved] of [
+    ["app.log", "app.log.1", "incident-2027.01.05.gz"],
+    ["app.1.log", "done.txt", "backup/app.1.log.gz"],
+  ] as const)
+    test(`${log} that is saved as ${saved}`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.write("app.log");
+      await scenario.start("*.log");
+      await scenario.write(log);
+      await scenario.settle();
+      await scenario.whileDown(async () => {
+        await scenario.move(log, rotated);
+        await scenario.writeForeign(log);
+        await scenario.move(log, saved);
+        await scenario.write(log);
+      });
+      await scenario.assertShipped({ lossRecords: 1 });
+    });
+});
+
+for (const name of ["10.0.0.1.log", "web.1.log"])
+  test(`${name} is not taken for a shredded file if it starts with binary data`, async () => {
+    await using scenario = await Scenario.open();
+    const noise = Buffer.from(Array.from({ length: 2048 }, (_, at) => 1 + ((at * 7) % 61)));
+    writeFileSync(scenario.fixture.path(name), Buffer.concat([noise, Buffer.from("\ntext\n")]));
+    await scenario.start("*.log");
+    assert.equal(scenario.fixture.sink.lines().at(-1), "text");
+  });
