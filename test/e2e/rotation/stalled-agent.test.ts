@@ -400,7 +400,10 @@ test("an isolated new, deleted or missed log causes no full scan", async (t) => 
 });
 
 test("the log of names is bounded", () => {
-  const log = new NameLog({ isLog: () => true, isContainerLog: () => false, mayBeRotated: () => false }, 0);
+  const log = new NameLog(
+    { isLog: () => true, isContainerLog: () => false, mayBeRotated: () => false, isOtherLog: () => false },
+    0,
+  );
   for (let file = 0; file <= TRACKED_FILES_MAX; file += 1)
     log.add({ kind: "name", change: "created", path: `/${file}` });
   assert.equal(log.files.size, TRACKED_FILES_MAX);
@@ -875,6 +878,31 @@ suite("a catch-all entry", () => {
         await agent.runWhileStopped(`${write(5)}; ${logrotate}; ${write(6)}`);
         assert.deepEqual([agent.lines().toSorted(), agent.losses()], [[..."0123456"], []]);
       });
+
+  test("reports no loss if an earlier entry's dated log is moved to it and compressed", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "log/pay-*.log" }, { path: "log/**/*.log" }],
+      before: "mkdir -p log/archive; echo 1 > log/pay-2027-01-01.log",
+    });
+    await agent.run("echo 2 > log/pay-2027-01-02.log", { polls: 15 });
+    await agent.run("cd log; mv pay-2027-01-01.log archive; gzip archive/*.log", { polls: 80 });
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+  });
+
+  test("leaves a new release's first lines to the entry for `current`, even if it scans first", async (t) => {
+    const agent = await start(t, {
+      entries: [
+        { path: "current/pay.log", topic: "pay" },
+        { path: "releases/*/*.log", topic: "rest" },
+      ],
+      before: "mkdir -p releases/1 releases/2; ln -s releases/1 current; echo 1 > current/pay.log",
+    });
+    agent.tasks.reverse();
+    await agent.run(
+      "ln -s releases/2 next; mv -T next current; echo 2 > current/pay.log; echo 3 > current/web.log",
+    );
+    assert.deepEqual([agent.lines("pay"), agent.lines("rest")], [["1", "2"], ["3"]]);
+  });
 
   for (const options of ["copytruncate", "create", "create compress", "'olddir old'", "nocreate"])
     test(`leaves the files that ${options} has rotated unseen to the log's entry and its filter`, async (t) => {

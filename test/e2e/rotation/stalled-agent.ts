@@ -116,7 +116,7 @@ export async function start(
       assert.equal(scanned, barrier);
       return { barrier, behind: lags.map(({ path = "", passed }) => [basename(path), passed]) };
     },
-    lines: () => fixture.sink.lines(),
+    lines: (topic?: string) => fixture.sink.lines(topic),
     losses: () =>
       fixture.checkpoints.newestLosses.map(({ path, to, reason }) => `${basename(path)} ${to}: ${reason}`),
     lostPaths: () => fixture.checkpoints.newestLosses.map(({ path }) => relative(fixture.path(""), path)),

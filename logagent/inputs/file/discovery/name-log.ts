@@ -68,6 +68,8 @@ export interface PathRules {
   isContainerLog(path: string): boolean;
   /** Whether the path is named after a known log, as `app.0.log` is after `app.log`. Only a search can tell what is there. */
   mayBeRotated(path: string): boolean;
+  /** Whether another entry has a log at the path, and so accounts for a file that leaves it. */
+  isOtherLog(path: string): boolean;
 }
 
 export class NameLog {
@@ -275,7 +277,8 @@ export class NameLog {
     if (replaced?.logPath === to && isVersion) this.remove(replaced);
     else this.#delete(to);
     const followed = files.filter((file) => this.#files.has(file));
-    if (followed.length === 0 && !isFolder) this.#track(to, "renamed", source);
+    if (followed.length === 0 && !isFolder)
+      this.#track(to, source !== undefined && this.rules.isOtherLog(source) ? "earlier" : "renamed", source);
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));
   }
 

@@ -92,7 +92,7 @@ export class PathOwners {
   }
 
   /** Change them with `setRealPaths`. */
-  get aliases(): Pick<FolderAliases, "has" | "of"> {
+  get aliases(): Pick<FolderAliases, "has" | "of" | "throughSwitchedLinks"> {
     return this.#aliases;
   }
 

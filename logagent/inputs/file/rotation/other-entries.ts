@@ -82,12 +82,23 @@ export function mayBeOfOtherEntry(file: NamedFile, context: SourceContext): bool
 
 /** A program creates its next file first, and then switches its symlink. */
 function mayBeNextTarget(file: NamedFile, context: SourceContext): boolean {
+  if (isBehindSwitchedLink(file, context)) return true;
   const links = linksInSinkTo(file.path, context).toArray();
   if (links.length === 0) return false;
   const mayBeLinkedSoon = isWithin(appearedAtMs(file), LINK_FOLLOWS_MS, context);
   const isKnownTarget = context.isForeign(file.path);
   const wasJustLinked = () => links.some((link) => hasFile(link, file.stats));
   return mayBeLinkedSoon || isKnownTarget || wasJustLinked();
+}
+
+/** Whether an earlier entry's directory symlink leads to the file. The owners learn of a switch only at that entry's next scan. */
+function isBehindSwitchedLink(
+  { path, stats }: NamedFile,
+  { entry, deps: { owners } }: SourceContext,
+): boolean {
+  return owners.aliases
+    .throughSwitchedLinks(path)
+    .some((link) => owners.isOwnedBefore(entry.path, link) && hasFile(link, stats));
 }
 
 /** Whether a symlink has given a new file to an earlier entry, which may still miss it. The link may have been switched again. */
@@ -125,7 +136,7 @@ export function foreignStreamsOf({ path }: NamedFile, context: SourceContext): r
   const renumbered = isCompressedName(path) ? withLowerCounters(uncompressedPath(path)) : [];
   const links = isCompressedName(path) ? linksInSinkTo(uncompressedPath(path), context) : [];
   const byName = [...owners.formerLogsOf(entry.path, path), ...renumbered, ...links]
-    .flatMap((log) => owners.pathsOf(log))
+    .flatMap((log) => [...new Set([...owners.pathsOf(log), ...owners.aliases.throughSwitchedLinks(log)])])
     .flatMap((log) => [...checkpoints.ofPath(log)]);
   const declared = owners
     .rotatingTo(path)
