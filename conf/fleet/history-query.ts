@@ -64,6 +64,8 @@ export const HISTORY_RESULTS = {
     clusterId: z.string().optional(),
     files: z.array(deliveredFileSchema),
     hasMore: z.boolean(),
+    /** The query's `path` fits no entry and no known log. */
+    hasNoSuchLog: z.boolean().optional(),
     notes: z.array(z.string()),
   }),
   segments: z.object({ segments: z.array(segmentSchema), hasMore: z.boolean() }),

@@ -111,6 +111,12 @@ export function pathMatcher(glob: string | undefined): (path: string) => boolean
   return (path) => isSelected(path) || isSelected(containerPathOf(path));
 }
 
+/** Whether an entry's glob and a selection's `path` may match the same log. Goes by the text before the first wildcard. An entry without one is matched like a file. */
+export function mayOverlap(ofEntry: string, selected: string): boolean {
+  const [start = "", otherStart = ""] = [ofEntry, selected].map((glob) => glob.replace(/[*?[{\\].*/, ""));
+  return start !== ofEntry && (start.startsWith(otherStart) || otherStart.startsWith(start));
+}
+
 /** An agent before 0.4.0 would ignore `isWithheld` and send every line, so such a request gets a form that it rejects. */
 export function storedReplayRequest(request: Selection): object {
   return request.isWithheld ? { withheld: request } : request;

@@ -56,12 +56,16 @@ async function endOfStoredBefore(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
   );
-  const previous =
-    rotated ?? getOrCompute(seriesByListing, candidate.listing, previousInSeries).get(candidate.logPath);
+  const previous = rotated ?? previousDatedFile(candidate);
   if (previous === undefined) return undefined;
   using file = OpenGeneration.open(previous);
   const { fd } = await file.content(options);
   return bytesAt(fd, Math.max(0, fstatSync(fd).size - FOLLOWING_BYTES), FOLLOWING_BYTES);
+}
+
+/** For a file of a dated log, the newest file of the path before it. */
+export function previousDatedFile({ listing, logPath }: Candidate): Generation | undefined {
+  return getOrCompute(seriesByListing, listing, previousInSeries).get(logPath);
 }
 
 /** The start of the next file, if live shipping has completed this file's last line with it. */

@@ -1,4 +1,5 @@
 /** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
+import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { invariant } from "../../base/invariant.ts";
 import { getOrCompute } from "../../base/memoize.ts";
@@ -32,7 +33,8 @@ export async function deliveredFiles(
   options: Abortable,
 ): Promise<Delivered> {
   const { sinceMs, untilMs, after = "", clusterId } = selection;
-  const isWanted = pathMatcher(selection.path);
+  const matches = pathMatcher(selection.path);
+  const isWanted = (id: string, path: string) => matches(path) || presentPathsOf(id, runtime).some(matches);
   const files = new Map<string, DeliveredFile>();
   const fileOf = (id: string, path: string) =>
     getOrCompute(files, id, () => ({ id, path, segments: [], losses: [] }));
@@ -41,7 +43,7 @@ export async function deliveredFiles(
     { ...options, isWanted: (id) => id > after },
     (one) => {
       const { file, path } = one;
-      if (one.lastMs < sinceMs || one.firstMs >= untilMs || !isWanted(path)) return;
+      if (one.lastMs < sinceMs || one.firstMs >= untilMs || !isWanted(file, path)) return;
       // A gap can span a change of the destination. Its recount can confirm it, and never reports it as missing.
       const destination =
         one.unknown === "gap" ? undefined : otherDestinationAt(runtime, { readAtMs: one.firstMs, clusterId });
@@ -61,14 +63,21 @@ export async function deliveredFiles(
     const isPending =
       seen > offset &&
       runtime.supervisor.tasks.some(({ entry }) => entry.path === runtime.checkpoints.get(id)?.entry);
-    if (isPending && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
+    if (isPending && isWanted(id, path)) fileOf(id, path).pending = { from: offset, to: seen };
   }
   for (const loss of await readLosses(runtime.checkpoints)) {
     const { file, path, from, to, reason, noticedAtMs } = loss;
-    const isSelected = file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path);
+    const isSelected =
+      file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(file, path);
     if (isSelected && runtime.ledger.isOpen(loss)) fileOf(file, path).losses.push({ from, to, reason });
   }
   return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
+}
+
+/** The config may have come to match a file's log under another path than its records have, as `releases/7/app.log` for `current/app.log`. */
+function presentPathsOf(id: string, { checkpoints }: SinkRuntime): readonly string[] {
+  const { path, folder } = checkpoints.everNamed(id) ?? {};
+  return path === undefined ? [] : [path, join(folder ?? dirname(path), basename(path))];
 }
 
 /** The unmerged segments of a byte range. A segment may still be a gap. */
@@ -94,7 +103,7 @@ export async function withGapsCounted(
   options: Abortable,
 ): Promise<Segment[]> {
   const isCountable = ({ unknown, from, to }: Segment) => unknown === "gap" && to - from <= GAP_BYTES_MAX;
-  using file = segments.some(isCountable) ? await findStored(runtime.scanned, wanted, options) : undefined;
+  using file = segments.some(isCountable) ? await findStored(runtime, wanted, options) : undefined;
   if (file === undefined) return [...segments];
   const settings = file.context.settings.ofPath(file.logPath);
   if (settings.kind !== "ready") return [...segments];

@@ -49,7 +49,7 @@ async function findOnDisk(
   { stream, previous }: { readonly stream: StreamId; readonly previous: OnDisk },
   options: Abortable,
 ): Promise<OnDisk> {
-  const { checkpoints, scanned } = runtime;
+  const { checkpoints } = runtime;
   const hasStream = (one: Checkpoint) => idRangesOf(one).some((range) => range.stream === stream);
   const checkpoint = checkpoints.everNamed(stream) ?? Iterator.from(checkpoints.all()).find(hasStream);
   // A replay recognizes a file by its checkpoint.
@@ -64,7 +64,7 @@ async function findOnDisk(
     const isFollowed = checkpoint.writes === "expected" && checkpoints.find(stats).includes(checkpoint);
     if (isFollowed && stats.size >= file.stats.size) return { ...NOT_GONE, file };
   }
-  using stored = await findStored(scanned, checkpoint, options);
+  using stored = await findStored(runtime, checkpoint, options);
   if (stored?.source === undefined) return await findByInode(runtime, checkpoint);
   const { candidate } = stored.source;
   const bytes = stored.isShortCopy ? stored.size : NOT_GONE.bytes;

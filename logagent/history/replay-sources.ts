@@ -8,7 +8,12 @@ import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { memoize } from "../../base/memoize.ts";
-import { changingPartOf, isCompressedName, uncompressedPath } from "../../base/patterns/rotated-names.ts";
+import {
+  changingPartOf,
+  isCompressedName,
+  isDate,
+  uncompressedPath,
+} from "../../base/patterns/rotated-names.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
@@ -17,6 +22,7 @@ import { fileKeyOf, mayBeGrowing, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
+import { previousDatedFile } from "./adjacent-files.ts";
 import { deliveredFiles } from "./delivered.ts";
 import { DISORDER_MS, LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
@@ -116,7 +122,7 @@ export async function* rangeSources(
     const key = `${id}/${index}`;
     if (search.finished.has(key)) continue;
     const bytes = bytesIn(ranges);
-    using file = await findStored(search.runtime.scanned, { id, path }, search);
+    using file = await findStored(search.runtime, { id, path }, search);
     const goneBytes = bytes - bytesIn(clip(ranges, [0, file?.size ?? 0]));
     if (goneBytes > 0)
       search.findings.problems.push(
@@ -306,6 +312,8 @@ function noteStart(
   search: TimeSearch,
 ): void {
   const { oldestMs, selection, isWantedPath } = search;
+  // Each day of a dated log has its own path, and only the first one tells where the log begins.
+  if (previousDatedFile(candidate) !== undefined && isDate(changingPartOf(candidate.logPath).suffix)) return;
   const mayCover = file === undefined && earliestMs <= selection.sinceMs;
   for (const log of mayCover ? candidate.possibleLogs : [(file ?? candidate).logPath])
     if (isWantedPath(log)) oldestMs.set(log, Math.min(earliestMs, oldestMs.get(log) ?? earliestMs));
@@ -521,7 +529,7 @@ async function noteGoneFiles(search: TimeSearch): Promise<void> {
     const first = segments[0];
     const last = segments.at(-1);
     if (examined.has(id) || first === undefined || last === undefined) continue;
-    using file = await findStored(runtime.scanned, { id, path }, search);
+    using file = await findStored(runtime, { id, path }, search);
     if (file !== undefined) continue;
     findings.notes.add(
       `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,

@@ -1,9 +1,11 @@
 /** Responds to the queries of `logctl verify` and `logctl replay --dry-run`. */
+
 import { stat } from "node:fs/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { encodeOffsets } from "../../base/offset-list.ts";
+import { compileGlob } from "../../base/patterns/glob.ts";
 import {
   type DeliveredFile,
   type HistoryKind,
@@ -15,6 +17,7 @@ import {
   shortened,
   WORKING,
 } from "../../conf/fleet/history-query.ts";
+import { mayOverlap, pathMatcher } from "../../conf/fleet/replay.ts";
 import { UNTRUSTED_CHARACTERS_MAX } from "../../conf/fleet/untrusted-json.ts";
 import { pinFile, pinnedId } from "../../kafka/cluster/cluster-pin.ts";
 import type { LongRunningResponse } from "../control/queries/responder.ts";
@@ -26,7 +29,7 @@ import { missingTopicsOf } from "./missing-topics.ts";
 import { recordKeys } from "./read-records.ts";
 import { planReplay } from "./run-replay.ts";
 import { leftOut, sinkNamed, startingEntries } from "./scope.ts";
-import { contextOf, findStored } from "./stored-files.ts";
+import { contextOfFile, findStored } from "./stored-files.ts";
 
 /** How long a query waits for tasks that are starting. */
 const START = { waitMs: 10_000, pollMs: 100 } as const;
@@ -82,7 +85,7 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
       return { segments, hasMore: segments.length < all.length };
     }
     case "offsets": {
-      using file = await findStored(runtime.scanned, { id: query.file, path: query.path }, deps);
+      using file = await findStored(runtime, { id: query.file, path: query.path }, deps);
       const offsets = file && (await recordKeys(file, query, deps));
       const encoded = offsets && encodeOffsets(offsets, UNTRUSTED_CHARACTERS_MAX);
       return encoded !== undefined && pageOf(encoded).length === encoded.length ? { encoded } : {};
@@ -114,7 +117,7 @@ async function deliveries(
   const { files: all, coveredSinceMs } = await deliveredFiles(runtime, query, deps);
   const counted: DeliveredFile[] = [];
   for (const file of pageOf(all, PAGE_BYTES * GROWTH_SHARE)) {
-    const isExactlyOnce = contextOf(runtime.scanned, file.path)?.entry.delivery === "exactly-once";
+    const isExactlyOnce = contextOfFile(runtime, file)?.entry.delivery === "exactly-once";
     counted.push({ ...file, isExactlyOnce, segments: await withGapsCounted(runtime, file, deps) });
   }
   const files = pageOf(counted);
@@ -129,8 +132,20 @@ async function deliveries(
     clusterId: await clusterIdOf(runtime),
     files,
     hasMore: files.length < all.length,
+    ...(query.path !== undefined && !mayHaveLogAt(runtime, query.path) && { hasNoSuchLog: true }),
     notes: shortened([...leftOut(deps.sinks, query), ...(await limitsOf(runtime, query))]),
   };
+}
+
+/** Whether a selection's `path` fits a known log, or one that an entry may yet find. */
+function mayHaveLogAt({ checkpoints, scanned }: SinkRuntime, path: string): boolean {
+  const isWanted = pathMatcher(path);
+  const isLiteral = compileGlob(path, { dot: true }).every((glob) => glob.isLiteral);
+  const mayMatch = (entry: string) => isWanted(entry) || (!isLiteral && mayOverlap(entry, path));
+  return (
+    scanned.values().some((context) => context.matches(path) || mayMatch(context.entry.path)) ||
+    Iterator.from(checkpoints.all()).some((one) => isWanted(one.path))
+  );
 }
 
 /** Why a result may say less than it seems to. */

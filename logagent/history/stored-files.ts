@@ -16,6 +16,7 @@ import { writtenSize } from "../files/zero-padding.ts";
 import { type Generation, listGenerations, OpenGeneration } from "../inputs/file/generations.ts";
 import { foreignStreamsOf, type SourceContext } from "../inputs/file/public.ts";
 import { hasFilters, protectsText } from "../pipeline/rules/selection.ts";
+import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import {
   type Checkpoint,
   hasSeenPastHeader,
@@ -32,6 +33,8 @@ import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 const HEAD_BYTES = 64 * 1024;
 /** A listing is repeated this often while rotation renames its files. */
 const LISTINGS_MAX = 5;
+
+type Files = Pick<SinkRuntime, "scanned" | "checkpoints">;
 
 /** A listed file, and the checkpoints of its log. */
 export interface Candidate extends Generation {
@@ -217,15 +220,30 @@ export function contextOf(
   return contexts.values().find((one) => one.matches(path));
 }
 
+/** A file ID, and the `path` header of its records. */
+interface SentFile {
+  readonly id: string;
+  readonly path: string;
+}
+
+/** The context of the running entry that now ships a file. The config may have come to match its log under another path. */
+export function contextOfFile(
+  { scanned, checkpoints }: Files,
+  { id, path }: SentFile,
+): SourceContext | undefined {
+  const now = checkpoints.everNamed(id);
+  return contextOf(scanned, now?.path ?? path) ?? (now && scanned.get(now.entry));
+}
+
 /** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. A copy can lack its end. */
 export async function findStored(
-  contexts: ReadonlyMap<string, SourceContext>,
-  wanted: { readonly id: string; readonly path: string },
+  files: Files,
+  wanted: SentFile,
   options: Abortable,
 ): Promise<StoredFile | undefined> {
-  const context = contextOf(contexts, wanted.path);
+  const context = contextOfFile(files, wanted);
   if (context === undefined) return undefined;
-  const { checkpoints } = context.deps;
+  const { checkpoints } = files;
   const checkpoint =
     checkpoints.everNamed(wanted.id) ??
     Iterator.from(checkpoints.ofEntry(context.entry.path)).find((one) =>

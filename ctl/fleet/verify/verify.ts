@@ -96,6 +96,8 @@ class Verifier {
   readonly #silent = new Map<HostReport, string>();
   /** By topic: the `firstMs` of the newest segment with missing records. */
   readonly #missingAtMs = new Map<string, number>();
+  /** The hosts that have no log at the selection's `path`. */
+  readonly #withoutLog = new Set<HostReport>();
   readonly #strangers = new Set<string>();
   readonly #isWanted: (path: string) => boolean;
   /** The largest difference between an agent's clock and ours. */
@@ -113,6 +115,12 @@ class Verifier {
     const clusterId = await topics.clusterId();
     // The agents are asked first, so everything that they report is in Kafka before it is read.
     const asked = await Promise.all(targets.map((target) => this.#askDeliveries(target, clusterId)));
+    // Only some hosts may have the log, but a path that none has is a mistake.
+    if (this.#withoutLog.size === asked.length)
+      for (const host of this.#withoutLog)
+        host.unknown.push(
+          `no entry matches ${this.#selection.path}: give --path a log's path as its entry spells it`,
+        );
     const files = asked.flatMap(({ checks }) => checks);
     await this.#count(
       files,
@@ -183,6 +191,7 @@ class Verifier {
         if (page.hasMore) continue;
         this.#skewMs = Math.max(this.#skewMs, Math.abs(page.nowMs - nowMs()));
         host.notes.push(...page.notes);
+        if (page.hasNoSuchLog === true && delivered.length === 0) this.#withoutLog.add(host);
         if (page.coveredSinceMs > this.#selection.sinceMs)
           host.unknown.push(
             `its delivery log begins at ${timeText(page.coveredSinceMs)}, so only the time after that is verified`,

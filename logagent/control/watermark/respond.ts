@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { clipped } from "../../../base/text/format.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
-import { pathMatcher } from "../../../conf/fleet/replay.ts";
+import { mayOverlap, pathMatcher } from "../../../conf/fleet/replay.ts";
 import { gapsIn } from "../../../conf/fleet/verdict.ts";
 import {
   CLOCK_TOLERANCE_MS,
@@ -78,10 +78,4 @@ function sourceFilter(files: WatermarkQuery["files"]): (one: Pick<SourceWatermar
     if (source.sink !== files.sink || source.kind === "messages") return false;
     return matches(source.path) || (source.kind === "glob" && mayOverlap(source.path, files.path ?? ""));
   };
-}
-
-/** Goes by the text before the first wildcard. An entry without one is matched like a file. */
-function mayOverlap(ofEntry: string, selected: string): boolean {
-  const [start = "", otherStart = ""] = [ofEntry, selected].map((glob) => glob.replace(/[*?[{\\].*/, ""));
-  return start !== ofEntry && (start.startsWith(otherStart) || otherStart.startsWith(start));
 }

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { appendFileSync, cpSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
@@ -17,6 +26,27 @@ const rangesOf = (report: { hosts: { files: { missing: Range[] }[] }[] }) =>
     .flatMap(({ files }) => files.flatMap(({ missing }) => missing))
     .map(({ from, to, records, isExact }) => ({ from, to, records, isExact }))
     .sort((a, b) => a.records - b.records);
+
+test("verifies and repairs a log under the path that its entry has now, and knows no other path", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "releases/1/app.log")];
+  mkdirSync(path.dirname(log), { recursive: true });
+  symlinkSync(path.dirname(log), path.join(host.logs, "current"));
+  await host.collect({ path: `${host.logs}/current/*.log`, topic });
+  writeLines(log, numbered(0, 100));
+  await host.drained();
+  await host.collect({ path: `${host.logs}/releases/*/*.log`, topic });
+  writeLines(log, numbered(100, 200));
+  await host.drained();
+  await fleet.keepOnly(topic, (await fleet.records(topic, 200)).slice(100));
+  assert.partialDeepStrictEqual(await host.verify("--path", log, "--repair"), {
+    code: 0,
+    repair: { state: "done", records: 100 },
+  });
+  assert.partialDeepStrictEqual(await host.verify("--path", `${host.logs}/releases/2/app.log`), { code: 0 });
+  for (const other of [`${host.logs}/releases`, `${host.logs}/other/*.log`])
+    assert.partialDeepStrictEqual(await host.verify("--path", other), { code: 3, result: "unknown" });
+});
 
 test("names exactly the ranges that a broker lost, and repairs them from a compressed file", async () => {
   await using host = await fleet.host();

@@ -155,3 +155,14 @@ test("a replay that is stopped counts the records in flight, so its next run doe
   const lines = [...(await stopped).lines, ...(await log.replay(ALL, progress)).lines];
   assert.deepEqual(numbersOf(lines), upTo(100));
 });
+
+test("only the first day of a dated log gets a note that nothing earlier is on disk", async () => {
+  await using log = await openLog();
+  for (const day of [1, 2, 3]) {
+    log.write(1);
+    renameSync(log.path, log.fixture.path(`a-2027-01-0${day}.log`));
+    await setTimeout(20);
+  }
+  await log.collect({ path: log.fixture.path("*.log") });
+  assert.deepEqual((await log.replay(ALL)).notes.match(/a-\S+(?=: nothing before)/g), ["a-2027-01-01.log"]);
+});
