@@ -40,7 +40,7 @@ const SMALL_NUMBER_MAX = 99;
 /** A small number after a dot, and at most one extension. */
 const COUNTED = /^(.*)\.(\d\d?)(\.[a-z]+)?$/;
 /** A number after this is more likely part of a date, a version or an address than a counter: `10.0.0.1.log`. */
-const ENDS_IN_NUMBER = /[._-]\d+$/;
+const ENDS_IN_NUMBER = /\.\d+$/;
 
 /** A plain number. Times have more digits, and only counters are padded with zeros. */
 const NUMBER = /^[1-9]\d{0,6}$/;

@@ -8,12 +8,7 @@ import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { memoize } from "../../base/memoize.ts";
-import {
-  changingPartOf,
-  isCompressedName,
-  isDate,
-  uncompressedPath,
-} from "../../base/patterns/rotated-names.ts";
+import { changingPartOf, isDate, sourceOfArchive } from "../../base/patterns/rotated-names.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
@@ -197,11 +192,10 @@ function noteError(error: unknown, file: Candidate, search: TimeSearch): void {
 
 /** An archive is unreadable while it is being written, but its original has the same lines. */
 function isBeingCompressed({ path, stats, listing, context }: Candidate): boolean {
-  if (!isCompressedName(path) || !mayBeGrowing(stats, context.deps.clock.wallMs())) return false;
-  const original = listing.find((one) => one.path === uncompressedPath(path));
-  return (
-    original?.role === "rotated" && original.stats.size > 0n && original.stats.mtimeNs <= stats.birthtimeNs
-  );
+  const source = sourceOfArchive(path);
+  if (source === path || !mayBeGrowing(stats, context.deps.clock.wallMs())) return false;
+  const original = listing.find((one) => one.path === source)?.stats;
+  return original !== undefined && original.size > 0n && original.mtimeNs <= stats.birthtimeNs;
 }
 
 /** The files of each log, oldest first. So are the logs, because `app-1.log.gz` is listed as one, and may precede `app.log`. */
@@ -312,8 +306,11 @@ function noteStart(
   search: TimeSearch,
 ): void {
   const { oldestMs, selection, isWantedPath } = search;
-  // Each day of a dated log has its own path, and only the first one tells where the log begins.
-  if (previousDatedFile(candidate) !== undefined && isDate(changingPartOf(candidate.logPath).suffix)) return;
+  // Each day of a dated log has its own path, and only the first one in the range tells where the log begins.
+  const previous = isDate(changingPartOf(candidate.logPath).suffix)
+    ? previousDatedFile(candidate)
+    : undefined;
+  if (previous && isWantedPath(previous.logPath) && msOf(previous.stats.mtimeNs) >= selection.sinceMs) return;
   const mayCover = file === undefined && earliestMs <= selection.sinceMs;
   for (const log of mayCover ? candidate.possibleLogs : [(file ?? candidate).logPath])
     if (isWantedPath(log)) oldestMs.set(log, Math.min(earliestMs, oldestMs.get(log) ?? earliestMs));
@@ -325,7 +322,7 @@ function noteAmbiguous(file: Candidate, search: TimeSearch): void {
   const { suffix, template } = changingPartOf(path);
   if (!isAmbiguous(file) || suffix === "" || stats.size === 0n) return;
   if (search.goal.kind !== "send-all" || !search.isWantedPath(logPath)) return;
-  const names = join(dirname(path), `${template.replace(/[#@]/g, "*")}*`);
+  const names = join(dirname(path), `${template}#`.replace(/[#@]+/g, "*"));
   search.findings.notes.add(
     `${logPath}: files named like ${names} are not sent, because they may be another program's. If they are its rotated files, set "rotated" in the entry`,
   );

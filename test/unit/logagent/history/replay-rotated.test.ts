@@ -92,6 +92,10 @@ suite("a log's path selects the files that were rotated before the agent started
       "/b.log.1",
     ];
     assert.deepEqual(paths.filter(pathMatcher("/a.log")), paths.slice(0, 4));
+    assert.deepEqual(
+      [pathMatcher("/a-80.log")("/a-80.1.log"), pathMatcher("/10.0.0.log")("/10.0.0.1.log")],
+      [true, false],
+    );
   });
 });
 
@@ -164,5 +168,8 @@ test("only the first day of a dated log gets a note that nothing earlier is on d
     await setTimeout(20);
   }
   await log.collect({ path: log.fixture.path("*.log") });
-  assert.deepEqual((await log.replay(ALL)).notes.match(/a-\S+(?=: nothing before)/g), ["a-2027-01-01.log"]);
+  const noted = async (more = {}) =>
+    (await log.replay({ ...ALL, ...more })).notes.match(/a-\S+(?=: nothing before)/g);
+  assert.deepEqual(await noted(), ["a-2027-01-01.log"]);
+  assert.deepEqual(await noted({ path: log.fixture.path("*0[23].log") }), ["a-2027-01-02.log"]);
 });
