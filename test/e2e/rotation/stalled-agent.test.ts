@@ -400,10 +400,7 @@ test("an isolated new, deleted or missed log causes no full scan", async (t) => 
 });
 
 test("the log of names is bounded", () => {
-  const log = new NameLog(
-    { isLog: () => true, isContainerLog: () => false, mayBeRotated: () => false, isOtherLog: () => false },
-    0,
-  );
+  const log = new NameLog({ isLog: () => true, isContainerLog: () => false, mayBeRotated: () => false }, 0);
   for (let file = 0; file <= TRACKED_FILES_MAX; file += 1)
     log.add({ kind: "name", change: "created", path: `/${file}` });
   assert.equal(log.files.size, TRACKED_FILES_MAX);
@@ -887,6 +884,31 @@ suite("a catch-all entry", () => {
     await agent.run("echo 2 > log/pay-2027-01-02.log", { polls: 15 });
     await agent.run("cd log; mv pay-2027-01-01.log archive; gzip archive/*.log", { polls: 80 });
     assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+  });
+
+  test("reports a closed, idle log of an earlier entry that is moved to it, written and deleted", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "pay*.log" }, { path: "*.log" }],
+      before: "echo 1 > pay.log; touch -d '3 days ago' pay.log",
+      openFilesMax: 4,
+    });
+    await agent.run(":", { polls: 5, everyMs: 9_000 });
+    await agent.run("for i in a b c d e f g h; do echo $i > pay$i.log; done", { polls: 20, everyMs: 5_000 });
+    await agent.run("mv pay.log x.log; echo 2 >> x.log; rm x.log", { polls: 40, everyMs: 4_000 });
+    assert.deepEqual(agent.lostPaths(), ["x.log"]);
+  });
+
+  test("does not ship the archives of an earlier entry's log after `current` is switched", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "current/pay.log", exclude: ["debug"] }, { path: "releases/*/*.log" }],
+      before: "mkdir -p releases/1 releases/2; ln -s releases/1 current; echo 1 > current/pay.log",
+    });
+    await agent.run("sleep 0.05; echo debug >> current/pay.log");
+    await agent.run("sleep 0.05; cd current; mv pay.log pay.log.1; echo 2 > pay.log", { polls: 20 });
+    await agent.run("sleep 0.05; gzip current/pay.log.1", { polls: 20 });
+    const deploy = "sleep 0.05; ln -s releases/2 next; mv -T next current; echo 3 > current/pay.log";
+    await agent.run(deploy, { polls: 40, everyMs: 3_000 });
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
   });
 
   test("leaves a new release's first lines to the entry for `current`, even if it scans first", async (t) => {

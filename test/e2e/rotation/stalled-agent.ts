@@ -22,13 +22,21 @@ export interface Setup {
   readonly stopGoal?: () => StopGoal | undefined;
   /** With it, `runWhileStopped` replaces the tasks of a running agent. */
   readonly held?: HeldFiles;
+  readonly openFilesMax?: number;
 }
 
 export async function start(
   t: TestContext,
-  { entries = [{ path: "*.log" }], before = ":", allow = "**", stopGoal = () => undefined, held }: Setup = {},
+  {
+    entries = [{ path: "*.log" }],
+    before = ":",
+    allow = "**",
+    stopGoal = () => undefined,
+    held,
+    ...limits
+  }: Setup = {},
 ) {
-  const fixture = await SourceFixture.open();
+  const fixture = await SourceFixture.open(limits);
   const watcher = new Watcher(fixture);
   await watcher.open();
   const ignore = () => undefined;

@@ -49,6 +49,8 @@ export interface TrackedFile {
   state: Whereabouts;
   /** How it got to `logPath`. `earlier`: before the last scan, so it has a checkpoint unless the entry skips it. */
   arrival: "created" | "renamed" | "earlier";
+  /** The path from which it was renamed to a matching one, or empty. */
+  readonly renamedFrom: string;
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
@@ -68,8 +70,6 @@ export interface PathRules {
   isContainerLog(path: string): boolean;
   /** Whether the path is named after a known log, as `app.0.log` is after `app.log`. Only a search can tell what is there. */
   mayBeRotated(path: string): boolean;
-  /** Whether another entry has a log at the path, and so accounts for a file that leaves it. */
-  isOtherLog(path: string): boolean;
 }
 
 export class NameLog {
@@ -277,8 +277,7 @@ export class NameLog {
     if (replaced?.logPath === to && isVersion) this.remove(replaced);
     else this.#delete(to);
     const followed = files.filter((file) => this.#files.has(file));
-    if (followed.length === 0 && !isFolder)
-      this.#track(to, source !== undefined && this.rules.isOtherLog(source) ? "earlier" : "renamed", source);
+    if (followed.length === 0 && !isFolder) this.#track(to, "renamed", source);
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));
   }
 
@@ -318,7 +317,15 @@ export class NameLog {
     }
     if (!this.rules.isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
-    const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
+    const file: TrackedFile = {
+      logPath: path,
+      path,
+      state: "named",
+      arrival,
+      renamedFrom,
+      hasArchive: false,
+      ...numbers,
+    };
     this.#files.add(file);
     this.#byPath.set(path, file);
     return file;

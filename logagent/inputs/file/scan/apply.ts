@@ -1,5 +1,6 @@
 // Turns what a scan and its search have found into events.
 
+import { basename, join } from "node:path";
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
@@ -507,7 +508,9 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
     // A catch-all entry doesn't search for the archives of another entry's log.
     const mayHaveArchive = () =>
-      findings.archivedPaths.has(path) || owners.logsBehindCatchAll(path).length > 0;
+      findings.archivedPaths.has(path) ||
+      owners.logsBehindCatchAll(path).length > 0 ||
+      isInFolderOfOtherEntry(checkpoint, streams.context);
     const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive());
     // A standby that has the file open would ship it again without its checkpoint.
     const isOpenElsewhere = checkpoint.mayHaveWriter === true || registry.lateWrites.isWatching(checkpoint);
@@ -515,4 +518,13 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
   });
   for (const checkpoint of obsolete)
     if (!isInEmptyContainerFolder(checkpoint.path)) streams.dispatch(checkpoint, { kind: "forgotten" });
+}
+
+/** Once a directory symlink is switched, another entry may match the old target. Only the checkpoint tells it that an archive there is shipped. */
+function isInFolderOfOtherEntry({ path, folder }: Checkpoint, context: SourceContext): boolean {
+  return (
+    folder !== undefined &&
+    context.deps.owners.entryCount > 1 &&
+    context.isForeign(join(folder, basename(path)))
+  );
 }

@@ -24,7 +24,7 @@ import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
-import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, hasMtimeOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -369,11 +369,17 @@ export class NameEvidence {
     else this.#recordLoss(path);
   }
 
-  /** Whether the search has accounted for a deleted file's own archive. That may be under another log, as for logrotate's copy. */
-  #isInKnownArchive({ state, ownArchive: path }: TrackedFile): boolean {
+  /** Whether a stream accounts for a deleted file's own archive. That may be under another log, as for logrotate's copy. */
+  #isInKnownArchive({ state, ownArchive: path, renamedFrom }: TrackedFile): boolean {
     if (state !== "archived" || path === undefined) return false;
     const stats = this.#statOf(path);
-    return stats !== undefined && hasStream({ path, stats }, this.#context);
+    if (stats === undefined) return false;
+    // Another entry's log was moved here, and not written again.
+    const before = [...this.#context.deps.checkpoints.ofPath(renamedFrom)];
+    return (
+      before.some((one) => one.seen > 0 && hasMtimeOf(stats, one)) ||
+      hasStream({ path, stats }, this.#context)
+    );
   }
 
   /** A loss record needs a stream, so the file gets one that ends at once. */

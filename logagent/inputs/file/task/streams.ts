@@ -66,8 +66,6 @@ export class Streams {
       isLog: (path) => isLogPath(path, context),
       isContainerLog: (path) => containerFormat(context.entry.container, path) !== "none",
       mayBeRotated: (path) => possibleFormerPaths(path).some((log) => deps.checkpoints.hasPath(log)),
-      isOtherLog: (path) =>
-        deps.checkpoints.hasPath(path) && deps.owners.isOwnedBefore(context.entry.path, path),
     };
     this.names = watches?.inherited?.names ?? new NameLog(rules, context.deps.clock.wallMs());
     this.names.rules = rules;
