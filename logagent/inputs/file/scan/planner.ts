@@ -148,7 +148,7 @@ export class ScanPlanner {
       const result = scanResultOf(key, file, streams);
       findings.scanResults.set(key, result);
       // A file that is newer than the scan may have replaced the listed one. Only later scans search for where that has gone.
-      const createdMs = msOf(file.stats.birthtimeNs);
+      const createdMs = Math.floor(msOf(file.stats.birthtimeNs));
       if (isNewEntry && createdMs > atMs && createdMs <= clock.wallMs())
         findings.racedPaths.add(result.logPath);
       if (slice.isOver) await slice.yieldTurn(options);
