@@ -59,7 +59,8 @@ test("a possible loss keeps its released result, unless it is accepted", async (
   await host.write("a", "one\n");
   await eventually(
     async () => {
-      utimesSync(entry("a").path, new Date(), new Date());
+      // Only the mtime is new, as after a write of the same size. A `touch` of a watched log is no loss.
+      utimesSync(entry("a").path, new Date(0), new Date());
       assert.partialDeepStrictEqual(await json(5, "watermark"), { result: "lost", verdict: "possibly-lost" });
     },
     { ...PATIENT, intervalMs: 3_000 },
