@@ -19,6 +19,7 @@ import {
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
+import { folderOf } from "../state/checkpoints/file-folder.ts";
 
 export type HeldFiles = Pick<FileRegistry, "forEachHeld" | "buffer">;
 
@@ -64,8 +65,8 @@ export function renamedFileFinder(): (checkpoint: Checkpoint) => boolean {
   const pathsByFolder = new Map<string, ReadonlyMap<string, string>>();
   return (checkpoint) => {
     if (isAtItsPath(checkpoint)) return false;
-    const folder = checkpoint.folder ?? dirname(checkpoint.path);
-    const path = getOrCompute(pathsByFolder, folder, pathsByStableKey).get(stableKeyOf(checkpoint));
+    const paths = getOrCompute(pathsByFolder, folderOf(checkpoint), pathsByStableKey);
+    const path = paths.get(stableKeyOf(checkpoint));
     return path !== undefined && hasSeenBytesAt(path, checkpoint);
   };
 }

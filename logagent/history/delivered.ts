@@ -1,5 +1,4 @@
 /** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
-import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { invariant } from "../../base/invariant.ts";
 import { getOrCompute } from "../../base/memoize.ts";
@@ -9,6 +8,7 @@ import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { canMerge, countsOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
+import { logPathInFolder } from "../state/checkpoints/file-folder.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
@@ -76,8 +76,8 @@ export async function deliveredFiles(
 
 /** The config may have come to match a file's log under another path than its records have, as `releases/7/app.log` for `current/app.log`. */
 function presentPathsOf(id: string, { checkpoints }: SinkRuntime): readonly string[] {
-  const { path, folder } = checkpoints.everNamed(id) ?? {};
-  return path === undefined ? [] : [path, join(folder ?? dirname(path), basename(path))];
+  const checkpoint = checkpoints.everNamed(id);
+  return checkpoint === undefined ? [] : [checkpoint.path, logPathInFolder(checkpoint)];
 }
 
 /** The unmerged segments of a byte range. A segment may still be a gap. */

@@ -1,6 +1,5 @@
 // Turns what a scan and its search have found into events.
 
-import { basename, join } from "node:path";
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
@@ -26,6 +25,7 @@ import {
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { logPathInFolder } from "../../../state/checkpoints/file-folder.ts";
 import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -521,10 +521,10 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
 }
 
 /** Once a directory symlink is switched, another entry may match the old target. Only the checkpoint tells it that an archive there is shipped. */
-function isInFolderOfOtherEntry({ path, folder }: Checkpoint, context: SourceContext): boolean {
+function isInFolderOfOtherEntry(checkpoint: Checkpoint, context: SourceContext): boolean {
   return (
-    folder !== undefined &&
+    checkpoint.folder !== undefined &&
     context.deps.owners.entryCount > 1 &&
-    context.isForeign(join(folder, basename(path)))
+    context.isForeign(logPathInFolder(checkpoint))
   );
 }

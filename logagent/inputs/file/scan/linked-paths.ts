@@ -14,6 +14,7 @@ import { findFiles, possibleLinks } from "../../../files/glob-walk.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { folderOf } from "../../../state/checkpoints/file-folder.ts";
 import { EXCLUDED, type OwnerConfig } from "../discovery/owners.ts";
 import { commit } from "../registry/commit.ts";
 import type { SourceContext, TailDeps } from "../task/context.ts";
@@ -230,7 +231,7 @@ function isOfLogIn(folder: string, { path, folder: own = dirname(path) }: Checkp
 }
 
 function move(checkpoint: Checkpoint, path: string, streams: Streams): void {
-  const folder = checkpoint.folder ?? dirname(checkpoint.path);
+  const folder = folderOf(checkpoint);
   streams.dispatch(checkpoint, { kind: "pathReplaced", path });
   streams.dispatch(checkpoint, { kind: "reassigned", owner: streams.context.ownerFor(checkpoint) });
   streams.noteDirectory(checkpoint, join(folder, basename(path)));

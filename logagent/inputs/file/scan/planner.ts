@@ -139,6 +139,10 @@ export class ScanPlanner {
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     const isNewEntry = !checkpoints.wasApplied(entry.path);
+    const isCreatedSinceListing = ({ stats }: Pick<NamedFile, "stats">) => {
+      const createdMs = Math.floor(msOf(stats.birthtimeNs));
+      return createdMs > atMs && createdMs <= clock.wallMs();
+    };
     for (const [key, file] of present) {
       const open = streams.context.deps.registry.fileOf(file.stats);
       if (open !== undefined && open.mtimeMs !== msOf(file.stats.mtimeNs)) {
@@ -148,9 +152,7 @@ export class ScanPlanner {
       const result = scanResultOf(key, file, streams);
       findings.scanResults.set(key, result);
       // A file that is newer than the scan may have replaced the listed one. Only later scans search for where that has gone.
-      const createdMs = Math.floor(msOf(file.stats.birthtimeNs));
-      if (isNewEntry && createdMs > atMs && createdMs <= clock.wallMs())
-        findings.racedPaths.add(result.logPath);
+      if (isNewEntry && isCreatedSinceListing(file)) findings.racedPaths.add(result.logPath);
       if (slice.isOver) await slice.yieldTurn(options);
     }
     await streams.neighbors.listWanted(present);

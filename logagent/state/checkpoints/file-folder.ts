@@ -1,0 +1,13 @@
+/** Where a checkpoint's file really is. Its `path` may lead through a symlink, or the file may have moved. */
+import { basename, dirname, join } from "node:path";
+import type { Checkpoint } from "./checkpoint.ts";
+
+/** The directory in which the file was last found, with symlinks resolved. */
+export function folderOf({ path, folder }: Checkpoint): string {
+  return folder ?? dirname(path);
+}
+
+/** The log's name in {@link folderOf}: `releases/7/app.log` for `current/app.log`. */
+export function logPathInFolder(checkpoint: Checkpoint): string {
+  return join(folderOf(checkpoint), basename(checkpoint.path));
+}
