@@ -66,7 +66,7 @@ function queryHandler(ip: string, deps: OnDemandDeps): QueryHandler {
     const watermark = readWatermarkQuery(query);
     if (watermark !== undefined) {
       const { respondToWatermarkQuery } = await import("./control/watermark/respond.ts");
-      return respondToWatermarkQuery(watermark, watermarkWriter, clock);
+      return respondToWatermarkQuery(watermark, { writer: watermarkWriter, sinks: sinks.all, clock });
     }
     const { readTopQuery } = await import("../conf/fleet/top-query.ts");
     const top = readTopQuery(query);

@@ -69,7 +69,8 @@ export async function startWatermarks(
   await agent.txn({ success: [{ kind: "put", key: epochsKey(agent.keys), value }] });
   await stored.promise;
   return async (query) =>
-    (await respondToWatermarkQuery(query, writer, clock).run(signal)) ?? assert.fail("no response");
+    (await respondToWatermarkQuery(query, { writer, sinks: [], clock }).run(signal)) ??
+    assert.fail("no response");
 }
 
 /** Has lines in flight at every barrier. */

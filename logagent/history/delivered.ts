@@ -4,11 +4,11 @@ import { invariant } from "../../base/invariant.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
-import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
+import type { Selection } from "../../conf/fleet/replay.ts";
 import { canMerge, countsOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
-import { logPathInFolder } from "../state/checkpoints/file-folder.ts";
+import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
@@ -33,8 +33,7 @@ export async function deliveredFiles(
   options: Abortable,
 ): Promise<Delivered> {
   const { sinceMs, untilMs, after = "", clusterId } = selection;
-  const matches = pathMatcher(selection.path);
-  const isWanted = (id: string, path: string) => matches(path) || presentPathsOf(id, runtime).some(matches);
+  const wanted = new PathSelection(selection.path, runtime.checkpoints);
   const files = new Map<string, DeliveredFile>();
   const fileOf = (id: string, path: string) =>
     getOrCompute(files, id, () => ({ id, path, segments: [], losses: [] }));
@@ -43,7 +42,7 @@ export async function deliveredFiles(
     { ...options, isWanted: (id) => id > after },
     (one) => {
       const { file, path } = one;
-      if (one.lastMs < sinceMs || one.firstMs >= untilMs || !isWanted(file, path)) return;
+      if (one.lastMs < sinceMs || one.firstMs >= untilMs || !wanted.hasFile(file, path)) return;
       // A gap can span a change of the destination. Its recount can confirm it, and never reports it as missing.
       const destination =
         one.unknown === "gap" ? undefined : otherDestinationAt(runtime, { readAtMs: one.firstMs, clusterId });
@@ -63,21 +62,15 @@ export async function deliveredFiles(
     const isPending =
       seen > offset &&
       runtime.supervisor.tasks.some(({ entry }) => entry.path === runtime.checkpoints.get(id)?.entry);
-    if (isPending && isWanted(id, path)) fileOf(id, path).pending = { from: offset, to: seen };
+    if (isPending && wanted.hasFile(id, path)) fileOf(id, path).pending = { from: offset, to: seen };
   }
   for (const loss of await readLosses(runtime.checkpoints)) {
     const { file, path, from, to, reason, noticedAtMs } = loss;
     const isSelected =
-      file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(file, path);
+      file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && wanted.hasFile(file, path);
     if (isSelected && runtime.ledger.isOpen(loss)) fileOf(file, path).losses.push({ from, to, reason });
   }
   return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
-}
-
-/** The config may have come to match a file's log under another path than its records have, as `releases/7/app.log` for `current/app.log`. */
-function presentPathsOf(id: string, { checkpoints }: SinkRuntime): readonly string[] {
-  const checkpoint = checkpoints.everNamed(id);
-  return checkpoint === undefined ? [] : [checkpoint.path, logPathInFolder(checkpoint)];
 }
 
 /** The unmerged segments of a byte range. A segment may still be a gap. */

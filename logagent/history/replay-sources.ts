@@ -11,11 +11,12 @@ import { memoize } from "../../base/memoize.ts";
 import { changingPartOf, isDate, sourceOfArchive } from "../../base/patterns/rotated-names.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
-import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
+import type { FileRanges, Selection } from "../../conf/fleet/replay.ts";
 import { statOf } from "../files/stat.ts";
 import { fileKeyOf, mayBeGrowing, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 import { previousDatedFile } from "./adjacent-files.ts";
 import { deliveredFiles } from "./delivered.ts";
@@ -23,7 +24,7 @@ import { DISORDER_MS, LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
 import {
   type Candidate,
-  contextOf,
+  contextOfFile,
   findStored,
   isAmbiguous,
   listCandidates,
@@ -88,7 +89,7 @@ type Goal =
 interface TimeSearch extends Search {
   readonly selection: Selection;
   readonly goal: Goal;
-  readonly isWantedPath: (logPath: string) => boolean;
+  readonly wanted: PathSelection;
   /** The file IDs that have been sources. */
   readonly examined: Set<string>;
   /** By {@link listedKeyOf}: the files that were examined or passed over, with their dates. */
@@ -148,7 +149,7 @@ export async function* timeSources(selection: Selection, options: Search): Async
     ...options,
     selection,
     goal,
-    isWantedPath: pathMatcher(selection.path),
+    wanted: new PathSelection(selection.path, runtime.checkpoints),
     examined: new Set(options.finished),
     handled: new Map(),
     oldestMs: new Map(),
@@ -202,7 +203,7 @@ function isBeingCompressed({ path, stats, listing, context }: Candidate): boolea
 async function listLogs(search: TimeSearch): Promise<readonly (readonly DatedFile[])[]> {
   const logs: (readonly DatedFile[])[] = [];
   for (const context of [...search.runtime.scanned.values()]) {
-    const candidates = await listCandidates(context, search.isWantedPath, search);
+    const candidates = await listCandidates(context, (path) => search.wanted.hasAnyOf(path), search);
     for (const files of Map.groupBy(candidates, (one) => one.logPath).values()) {
       const byMtime = files.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs));
       const dated: DatedFile[] = [];
@@ -305,15 +306,16 @@ function noteStart(
   file: StoredFile | undefined,
   search: TimeSearch,
 ): void {
-  const { oldestMs, selection, isWantedPath } = search;
+  const { oldestMs, selection, wanted } = search;
   // Each day of a dated log has its own path, and only the first one in the range tells where the log begins.
   const previous = isDate(changingPartOf(candidate.logPath).suffix)
     ? previousDatedFile(candidate)
     : undefined;
-  if (previous && isWantedPath(previous.logPath) && msOf(previous.stats.mtimeNs) >= selection.sinceMs) return;
+  if (previous && wanted.hasAnyOf(previous.logPath) && msOf(previous.stats.mtimeNs) >= selection.sinceMs)
+    return;
   const mayCover = file === undefined && earliestMs <= selection.sinceMs;
   for (const log of mayCover ? candidate.possibleLogs : [(file ?? candidate).logPath])
-    if (isWantedPath(log)) oldestMs.set(log, Math.min(earliestMs, oldestMs.get(log) ?? earliestMs));
+    if (wanted.hasAnyOf(log)) oldestMs.set(log, Math.min(earliestMs, oldestMs.get(log) ?? earliestMs));
 }
 
 /** Call this for a file of the time range that is not known to belong to the entry. */
@@ -321,7 +323,7 @@ function noteAmbiguous(file: Candidate, search: TimeSearch): void {
   const { path, logPath, stats } = file;
   const { suffix, template } = changingPartOf(path);
   if (!isAmbiguous(file) || suffix === "" || stats.size === 0n) return;
-  if (search.goal.kind !== "send-all" || !search.isWantedPath(logPath)) return;
+  if (search.goal.kind !== "send-all" || !search.wanted.hasAnyOf(logPath)) return;
   const names = join(dirname(path), `${template}#`.replace(/[#@]+/g, "*"));
   search.findings.notes.add(
     `${logPath}: files named like ${names} are not sent, because they may be another program's. If they are its rotated files, set "rotated" in the entry`,
@@ -358,7 +360,7 @@ async function sourcesOfFile(
   dated: DatedFile,
   search: TimeSearch,
 ): Promise<readonly ReplaySource[]> {
-  if (!search.isWantedPath(file.logPath)) return [];
+  if (!search.wanted.hasFile(file.source?.checkpoint?.id, file.logPath)) return [];
   const sources: ReplaySource[] = [];
   for (const idRange of file.idRanges) {
     if (search.examined.has(idRange.id) || idRange.from >= file.size) continue;
@@ -537,10 +539,10 @@ async function noteGoneFiles(search: TimeSearch): Promise<void> {
 function unsentText(
   file: { readonly id: string; readonly path: string },
   { lines }: OwedLines,
-  { scanned }: SinkRuntime,
+  runtime: SinkRuntime,
 ): string {
   const cause =
-    contextOf(scanned, file.path) === undefined ? `${file.path} has no entry any more` : goneText(file);
+    contextOfFile(runtime, file) === undefined ? `${file.path} has no entry any more` : goneText(file);
   return `${cause}, so ${lines === undefined ? "its withheld lines" : counted(lines, "withheld line")} cannot be sent`;
 }
 

@@ -17,11 +17,12 @@ import {
   shortened,
   WORKING,
 } from "../../conf/fleet/history-query.ts";
-import { mayOverlap, pathMatcher } from "../../conf/fleet/replay.ts";
+import { mayOverlap } from "../../conf/fleet/replay.ts";
 import { UNTRUSTED_CHARACTERS_MAX } from "../../conf/fleet/untrusted-json.ts";
 import { pinFile, pinnedId } from "../../kafka/cluster/cluster-pin.ts";
 import type { LongRunningResponse } from "../control/queries/responder.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { dataPath } from "../state/data-files.ts";
 import { countWithheld, type DrainDeps, whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
@@ -139,12 +140,12 @@ async function deliveries(
 
 /** Whether a selection's `path` fits a known log, or one that an entry may yet find. */
 function mayHaveLogAt({ checkpoints, scanned }: SinkRuntime, path: string): boolean {
-  const isWanted = pathMatcher(path);
+  const wanted = new PathSelection(path, checkpoints);
   const isLiteral = compileGlob(path, { dot: true }).every((glob) => glob.isLiteral);
-  const mayMatch = (entry: string) => isWanted(entry) || (!isLiteral && mayOverlap(entry, path));
+  const mayMatch = (entry: string) => wanted.matches(entry) || (!isLiteral && mayOverlap(entry, path));
   return (
     scanned.values().some((context) => context.matches(path) || mayMatch(context.entry.path)) ||
-    Iterator.from(checkpoints.all()).some((one) => isWanted(one.path))
+    Iterator.from(checkpoints.all()).some((one) => wanted.hasCheckpoint(one))
   );
 }
 

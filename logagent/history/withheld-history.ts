@@ -3,7 +3,7 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, overlaps } from "../../base/byte-ranges.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
+import type { Selection } from "../../conf/fleet/replay.ts";
 import { withheldOf } from "../../conf/fleet/segment.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
@@ -14,10 +14,11 @@ import {
   type WithheldFrom,
   withheldFromOf,
 } from "../state/checkpoints/checkpoint.ts";
+import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { type FileSegment, LAG_MS } from "../state/deliveries/segment-codec.ts";
 import { eachSegment } from "./delivered.ts";
-import { contextOf } from "./stored-files.ts";
+import { contextOfFile } from "./stored-files.ts";
 
 /** As of one instant. */
 export interface WithheldHistory {
@@ -57,23 +58,24 @@ export async function readWithheldHistory(
   options: Abortable,
 ): Promise<WithheldHistory> {
   const histories = new Map<string, IdHistory>();
-  const isWanted = pathMatcher(selection.path);
+  const wanted = new PathSelection(selection.path, runtime.checkpoints);
   const snapshot = () => {
     runtime.deliveries?.closeSegments();
     for (const checkpoint of runtime.checkpoints.all())
-      if (isWanted(checkpoint.path)) addCheckpoint(histories, checkpoint);
+      if (wanted.hasCheckpoint(checkpoint)) addCheckpoint(histories, checkpoint);
   };
   const { coveredSinceMs } = await eachSegment(
     runtime,
     { ...options, isWanted: () => true, snapshot },
     (segment) => {
-      if (!isWanted(segment.path)) return;
+      if (!wanted.hasFile(segment.file, segment.path)) return;
       const history = getOrCompute(histories, segment.file, () => emptyHistory(segment.path));
       addSegment(history, segment);
     },
   );
-  for (const history of histories.values()) {
-    const releasesFiltered = contextOf(runtime.scanned, history.path)?.entry.replayFiltered === true;
+  for (const [id, history] of histories) {
+    const releasesFiltered =
+      contextOfFile(runtime, { id, path: history.path })?.entry.replayFiltered === true;
     history.owed = owedLines(history, { ...selection, releasesFiltered });
   }
   return { byId: histories, coveredSinceMs };

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { clipped } from "../../../base/text/format.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
-import { mayOverlap, pathMatcher } from "../../../conf/fleet/replay.ts";
+import { mayOverlap } from "../../../conf/fleet/replay.ts";
 import { gapsIn } from "../../../conf/fleet/verdict.ts";
 import {
   CLOCK_TOLERANCE_MS,
@@ -10,6 +10,8 @@ import {
   type WatermarkQuery,
   type WatermarkResponse,
 } from "../../../conf/fleet/watermark.ts";
+import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
+import { PathSelection } from "../../state/checkpoints/path-selection.ts";
 import type { GapItem } from "../../state/losses/ledger.ts";
 import type { LongRunningResponse } from "../queries/responder.ts";
 import { publishedGaps } from "./summary.ts";
@@ -20,20 +22,30 @@ import type { SourceWatermark } from "./watermarks.ts";
 const POLL = { everyMs: 100, pauseFactor: 10 } as const;
 const CAUSE_CHARACTERS_MAX = 600;
 
+/** A watermark or a gap. A gap may know its stream. */
+interface Sourced {
+  readonly source?: SourceWatermark["source"] & { readonly stream?: string | undefined };
+}
+
+interface Deps {
+  readonly writer: Pick<WatermarkWriter, "watermarks" | "ledger" | "reported">;
+  readonly sinks: readonly Pick<SinkRuntime, "name" | "checkpoints">[];
+  readonly clock: Clock;
+}
+
 /** Responds as soon as the watermark has passed the query's time, or else after a short wait. */
 export function respondToWatermarkQuery(
   query: WatermarkQuery,
-  writer: Pick<WatermarkWriter, "watermarks" | "ledger" | "reported">,
-  clock: Clock,
+  { writer, sinks, clock }: Deps,
 ): LongRunningResponse {
   const { watermarks } = writer;
   const run = async (signal: AbortSignal): Promise<string> => {
-    const isSelected = sourceFilter(query.files);
+    const measure = () => watermarks.measure().filter(sourceFilter(query, sinks));
     const beganAtMs = clock.monotonicMs();
     // This includes the query's latency, so the time has passed by both clocks.
     const aheadMs = clock.wallMs() - query.askedAtMs;
     const wantedMs = Math.min(query.untilMs + Math.max(0, aheadMs), clock.wallMs());
-    let sources = watermarks.measure().filter(isSelected);
+    let sources = measure();
     const pauseMs = Math.max(POLL.everyMs, (clock.monotonicMs() - beganAtMs) * POLL.pauseFactor);
     const isBehind = () => (earliestOf(sources, query.topic)?.throughMs ?? wantedMs) < wantedMs;
     const isRepeated = watermarks.wasHurriedSince(wantedMs);
@@ -41,12 +53,13 @@ export function respondToWatermarkQuery(
     const deadlineMs = clock.monotonicMs() + WATERMARK_WAIT_MS;
     while (isBehind() && clock.monotonicMs() < deadlineMs) {
       await clock.sleep(Math.ceil(Math.min(pauseMs, deadlineMs - clock.monotonicMs())), { signal });
-      sources = watermarks.measure().filter(isSelected);
+      sources = measure();
     }
     if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);
     const earliest = earliestOf(sources, query.topic);
     const gaps = gapsIn(writer.ledger.gaps, widenedBySkew(query, aheadMs));
     writer.ledger.seal(gaps);
+    const isSelected = sourceFilter(query, sinks);
     const isOfSelection = ({ source, topic }: GapItem) =>
       source === undefined
         ? query.files === undefined || earliestOf(sources, topic) !== undefined
@@ -71,11 +84,14 @@ function widenedBySkew(query: WatermarkQuery, aheadMs: number): WatermarkQuery {
   };
 }
 
-function sourceFilter(files: WatermarkQuery["files"]): (one: Pick<SourceWatermark, "source">) => boolean {
-  const matches = pathMatcher(files?.path);
+function sourceFilter({ files }: WatermarkQuery, sinks: Deps["sinks"]): (one: Sourced) => boolean {
+  const sink = sinks.find(({ name }) => name === files?.sink);
+  const wanted = sink && new PathSelection(files?.path, sink.checkpoints);
   return ({ source }) => {
     if (files === undefined || source === undefined) return true;
-    if (source.sink !== files.sink || source.kind === "messages") return false;
-    return matches(source.path) || (source.kind === "glob" && mayOverlap(source.path, files.path ?? ""));
+    const { path, kind, stream } = source;
+    if (wanted === undefined || source.sink !== files.sink || kind === "messages") return false;
+    if (wanted.hasAnyOf(path) || wanted.hasFile(stream, path)) return true;
+    return kind === "glob" && mayOverlap(path, files.path ?? "");
   };
 }

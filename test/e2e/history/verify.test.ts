@@ -48,6 +48,28 @@ test("verifies and repairs a log under the path that its entry has now, and know
     assert.partialDeepStrictEqual(await host.verify("--path", other), { code: 3, result: "unknown" });
 });
 
+test("--path may name a log by its real directory, in a verification and in a replay", async () => {
+  await using host = await fleet.host();
+  const [topic, copy, current] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "current")];
+  const logOf = (release: number) => path.join(host.logs, `releases/${release}/app.log`);
+  await host.collect({ path: `${current}/*.log`, topic });
+  for (const release of [1, 2]) {
+    mkdirSync(path.dirname(logOf(release)), { recursive: true });
+    rmSync(current, { force: true });
+    symlinkSync(path.dirname(logOf(release)), current);
+    writeLines(logOf(release), numbered(release * 100, release * 100 + 100));
+    await host.drained();
+  }
+  assert.partialDeepStrictEqual(await host.verify("--path", logOf(2)), { code: 0, recordsRead: 100 });
+  const range = ["--host", host.ip, "--since", "1h", "--path", logOf(2)];
+  const { code, text } = await fleet.ctl("replay", ...range, "--topic", copy, "--wait");
+  assert.equal(code, 0, text);
+  assert.deepEqual(
+    (await consumeAll({ brokers: fleet.brokers, topic: copy })).map(textOf),
+    numbered(200, 300),
+  );
+});
+
 test("names exactly the ranges that a broker lost, and repairs them from a compressed file", async () => {
   await using host = await fleet.host();
   const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];

@@ -13,6 +13,7 @@ import { WatermarkWriter } from "../../../../../logagent/control/watermark/water
 import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
 import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
 import type { MissingLines } from "../../../../../logagent/inputs/missing-lines.ts";
+import { CheckpointIndex } from "../../../../../logagent/state/checkpoints/checkpoint-index.ts";
 import { Ledger } from "../../../../../logagent/state/losses/ledger.ts";
 import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
@@ -46,6 +47,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
     lags: [] as Lag[],
     losses: [] as object[],
     puts: [] as string[],
+    checkpoints: new CheckpointIndex(),
     runs: 0,
     report: (_: MissingLines): void => undefined,
     start,
@@ -92,7 +94,11 @@ function hostFixture(t: TestContext, fields: object = {}) {
     await clock.advance(MINUTE);
     async function ask(more: object = {}) {
       const query = { sinceMs: 0, untilMs: clock.wallMs(), askedAtMs: clock.wallMs(), spreadMs: 0, ...more };
-      const response = respondToWatermarkQuery(query, writer, clock).run(NEVER);
+      const response = respondToWatermarkQuery(query, {
+        writer,
+        sinks: [{ name: sink.name, checkpoints: host.checkpoints as never }],
+        clock,
+      }).run(NEVER);
       await clock.advance(3_000);
       return JSON.parse((await response) ?? "");
     }
@@ -179,6 +185,17 @@ test("a file holds back only its own topic and path", async (t) => {
   );
   assert.deepEqual([await isLate(files("/log/a")), await isLate(files("/log/b"))], [true, false]);
   assert.equal((await ask({ topic: "db" })).earliest, undefined);
+});
+
+test("a file holds back its real path too", async (t) => {
+  const host = hostFixture(t);
+  const { ask } = await host.start();
+  host.checkpoints.add({ id: "a", path: "/log/a", folder: "/disk", entry: "/log/*" } as never);
+  host.lags = [{ passed: undefined, path: "/log/a" }];
+  await host.clock.advance(MINUTE);
+  const isLate = async (path: string) =>
+    (await ask({ files: { sink: "default", path } })).cause !== undefined;
+  assert.deepEqual([await isLate("/disk/a"), await isLate("/disk/b")], [true, false]);
 });
 
 test("a loss is a gap from the watermark on, in each route, in the key and in the next run", async (t) => {
