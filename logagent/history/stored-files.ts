@@ -27,6 +27,7 @@ import {
   type StreamId,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
+import { folderOf } from "../state/checkpoints/file-folder.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 
 /** Enough to find a timestamp after a banner. */
@@ -86,6 +87,11 @@ export async function listCandidates(
     for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const byPath = Map.groupBy(known, ({ path }) => path);
+  // No name leads from a file to a path that the entry doesn't match.
+  const byFolder = Map.groupBy(
+    known.filter(({ path }) => !context.matches(path)),
+    folderOf,
+  );
   const generations = await listGenerations(context, known, { ...options, includesShared: true });
   const listing = generations.map(withLogOfCheckpoint);
   return listing.flatMap((file) => {
@@ -95,6 +101,7 @@ export async function listCandidates(
       ...(byLog.get(log) ?? []),
       ...[...withLowerCounters(log), ...activePathsOf(log)].flatMap((path) => byPath.get(path) ?? []),
     ]);
+    ofLog.push(...(byFolder.get(file.folder) ?? []));
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
@@ -114,15 +121,24 @@ function withLogOfCheckpoint(file: Generation): Generation {
  * A catch-all entry takes over an earlier entry's log in an old release. The file is still listed with that log, and gets its topic and rules,
  * unless the catch-all may have hidden some of its text.
  */
-function entryOfLog(
-  { entry, path }: Checkpoint,
-  { deps: { owners, checkpoints, scanned } }: SourceContext,
-): string {
+function entryOfLog(checkpoint: Checkpoint, { deps }: SourceContext): string {
+  const { owners, checkpoints, scanned = new Map<string, SourceContext>() } = deps;
+  const { path } = checkpoint;
+  const entry =
+    owners.ownerOf(path) === undefined
+      ? presentEntryOf(checkpoint, { scanned, checkpoints })
+      : checkpoint.entry;
   const owner = owners.known(owners.ownerOf(path) ?? entry) ?? entry;
-  const rules = owner === entry ? undefined : scanned?.get(entry)?.entry;
+  const rules = owner === entry ? undefined : scanned.get(entry)?.entry;
   if (rules === undefined || protectsText(rules) || hasFilters(rules) || !owners.matchesAnyAlias(entry, path))
     return entry;
   return Iterator.from(checkpoints.ofPath(path)).some((one) => one.entry === owner) ? owner : entry;
+}
+
+/** If a new entry matches a log by the target of its link, it takes over only the live file. The rotated ones go with that. */
+function presentEntryOf({ entry, path }: Checkpoint, { scanned, checkpoints }: Files): string {
+  if (scanned.has(entry)) return entry;
+  return Iterator.from(checkpoints.ofPath(path)).find((one) => scanned.has(one.entry))?.entry ?? entry;
 }
 
 /** Whether the entry of another log lists the file. */
@@ -232,7 +248,10 @@ export function contextOfFile(
   { id, path }: SentFile,
 ): SourceContext | undefined {
   const now = checkpoints.everNamed(id);
-  return contextOf(scanned, now?.path ?? path) ?? (now && scanned.get(now.entry));
+  return (
+    contextOf(scanned, now?.path ?? path) ??
+    (now && scanned.get(presentEntryOf(now, { scanned, checkpoints })))
+  );
 }
 
 /** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. A copy can lack its end. */
@@ -244,15 +263,15 @@ export async function findStored(
   const context = contextOfFile(files, wanted);
   if (context === undefined) return undefined;
   const { checkpoints } = files;
-  const checkpoint =
-    checkpoints.everNamed(wanted.id) ??
-    Iterator.from(checkpoints.ofEntry(context.entry.path)).find((one) =>
-      idRangesOf(one).some(({ id }) => id === wanted.id),
-    );
+  const hasId = (one: Checkpoint) =>
+    one.formerIds?.some(({ id }) => id === wanted.id) ?? one.copyOf === wanted.id;
+  const copies = [...checkpoints.ofEntry(context.entry.path)].filter(hasId);
+  const checkpoint = checkpoints.everNamed(wanted.id) ?? copies[0];
   if (checkpoint === undefined) return undefined;
+  const paths = new Set([checkpoint, ...copies].map(({ path }) => path));
   // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
   for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
-    const candidates = await listCandidates(context, (path) => path === checkpoint.path, options);
+    const candidates = await listCandidates(context, (path) => paths.has(path), options);
     const rankOf = (one: Candidate) => (isFileOf(checkpoint, one) ? -1 : mtimeDistanceMs(checkpoint, one));
     let isComplete = true;
     for (const candidate of candidates.toSorted((a, b) => rankOf(a) - rankOf(b))) {
@@ -260,7 +279,7 @@ export async function findStored(
         if (!(await startsLike(candidate, [checkpoint], options))) continue;
         const file = await openStored(candidate, options);
         const range = file?.idRanges.find(({ id }) => id === wanted.id);
-        if (file !== undefined && range !== undefined) return { ...file, ...range };
+        if (file !== undefined && range !== undefined) return { ...file, ...range, logPath: checkpoint.path };
         file?.[Symbol.dispose]();
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;

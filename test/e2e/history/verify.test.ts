@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
   cpSync,
@@ -13,7 +14,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
 import { uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
-import { consumeAll } from "../../support/kafka/consume.ts";
+import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { numbered, offsetOf, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
 
@@ -60,7 +61,8 @@ test("--path may name a log by its real directory, in a verification and in a re
     writeLines(logOf(release), numbered(release * 100, release * 100 + 100));
     await host.drained();
   }
-  assert.partialDeepStrictEqual(await host.verify("--path", logOf(2)), { code: 0, recordsRead: 100 });
+  const { code: verified, hosts } = await host.verify("--path", logOf(2));
+  assert.deepEqual([verified, hosts[0].files.map(({ records }: { records: number }) => records)], [0, [100]]);
   const range = ["--host", host.ip, "--since", "1h", "--path", logOf(2)];
   const { code, text } = await fleet.ctl("replay", ...range, "--topic", copy, "--wait");
   assert.equal(code, 0, text);
@@ -68,6 +70,53 @@ test("--path may name a log by its real directory, in a verification and in a re
     (await consumeAll({ brokers: fleet.brokers, topic: copy })).map(textOf),
     numbered(200, 300),
   );
+});
+
+for (const [glob, rotated] of [
+  ["*.log", "app-2027-01-04.log"],
+  ["*.log", "app.log.1"],
+  ["*.log", "app.1.log"],
+  ["app.log*", "app.log.1"],
+] as const)
+  test(`repairs ${rotated} under ${glob} after a move to another disk`, async () => {
+    await using host = await fleet.host();
+    const [topic, folder, disk] = [await fleet.topic(), `${host.logs}/app`, `${host.logs}/disk`];
+    mkdirSync(folder);
+    await host.collect({ path: `${folder}/${glob}`, topic });
+    for (const from of [0, 100]) {
+      if (from > 0) rotate(`${folder}/app.log`, `${folder}/${rotated}`);
+      writeLines(`${folder}/app.log`, numbered(from, from + 100));
+      await host.drained();
+    }
+    execFileSync("sh", ["-c", 'cp -a "$0" "$1"; rm -r "$0"; ln -s "$1" "$0"', folder, disk]);
+    await host.drained();
+    writeLines(`${folder}/app.log`, numbered(200, 300));
+    await host.drained();
+    const shipped = await consumeAll({ brokers: fleet.brokers, topic });
+    assert.deepEqual(shipped.map(textOf), numbered(0, 300));
+    await fleet.keepOnly(topic, []);
+    assert.partialDeepStrictEqual(await host.verify("--repair"), { code: 0, repair: { records: 300 } });
+    const placesOf = (records: ConsumedRecord[]) =>
+      records.map(({ headers }) => `${headers.path} ${headers.pos}`).sort();
+    assert.deepEqual(placesOf(await fleet.records(topic, 300)), placesOf(shipped));
+  });
+
+test("repairs a container's rotated files after its entry has changed from the link to the file", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), `${host.logs}/pods/web/0.log`];
+  for (const folder of ["pods/web", "containers"]) mkdirSync(`${host.logs}/${folder}`, { recursive: true });
+  symlinkSync(log, `${host.logs}/containers/web.log`);
+  await host.collect({ path: `${host.logs}/containers/*.log`, topic });
+  for (const [index, suffix] of ["20270105-100000.gz", "20270105-110000", undefined].entries()) {
+    writeLines(log, numbered(index * 100, index * 100 + 100));
+    await host.drained();
+    if (suffix !== undefined) rotate(log, `${log}.${suffix}`);
+  }
+  await host.collect({ path: `${host.logs}/pods/*/*.log`, topic });
+  await host.drained();
+  await fleet.keepOnly(topic, []);
+  assert.partialDeepStrictEqual(await host.verify("--repair"), { code: 0, repair: { records: 300 } });
+  assert.deepEqual((await fleet.records(topic, 300)).map(textOf).sort(), numbered(0, 300).sort());
 });
 
 test("names exactly the ranges that a broker lost, and repairs them from a compressed file", async () => {

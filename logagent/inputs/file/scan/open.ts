@@ -2,7 +2,12 @@ import { type BigIntStats, closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import { isCompressedName, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  likelyActivePaths,
+  unambiguousActivePaths,
+  withLowerCounters,
+} from "../../../../base/patterns/rotated-names.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { decompress, isCompressed, whyUnreadable } from "../../../files/decompress.ts";
 import { digestOfFile } from "../../../files/digest.ts";
@@ -32,6 +37,7 @@ import {
   isDone,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
 import { checkWriteWhileClosed } from "../reader/same-size-write.ts";
 import type { NewlyOpen } from "../registry/open-file.ts";
@@ -523,24 +529,32 @@ function byContent(
   if (found !== undefined || !mayBeLines || logPath === undefined) return found;
   if (plain[0] !== undefined && stats.birthtimeNs !== 0n)
     return createSuccessor(plain[0], { fd: probe.fd, identity: stats }, context);
-  const skipped = Math.max(
-    skippedBytes(file.skipTo, probe.size),
-    shippedFromOriginal(file, logPath, context),
-  );
+  const original = originalOf(file, logPath, context);
+  const skipped = Math.max(skippedBytes(file.skipTo, probe.size), original?.offset ?? 0);
   const offset = skipped === 0 ? 0 : lastLineStart(probe, Math.min(skipped, writtenSize(probe, probe.size)));
   const nowMs = context.deps.clock.wallMs();
-  return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs }), context);
+  const sample = firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs });
+  const past = original && pastOf(original, Math.min(offset, original.offset));
+  return createCheckpoint({ ...sample, ...past }, context);
 }
 
 /**
- * How much of a file was shipped from the log that it has replaced, if it is that log's exact copy, as after a move to another
- * disk. A job that prints the same lines again leaves a later mtime.
+ * The stream of the same log that a file is an exact copy of, as after a move to another disk. A job that prints the same lines
+ * again leaves a later mtime.
  */
-function shippedFromOriginal({ probe, stats }: ProbedFile, logPath: string, { deps }: SourceContext): number {
-  if (!keepsMtime(stats)) return 0;
+function originalOf(
+  { probe, stats }: ProbedFile,
+  logPath: string,
+  { deps }: SourceContext,
+): Checkpoint | undefined {
+  if (!keepsMtime(stats)) return undefined;
   const isOriginal = (one: Checkpoint) =>
-    hasMtimeOf(stats, one) && compare(one, contentOf(probe, probe.size)) === "same";
-  return [...deps.checkpoints.ofPath(logPath)].find(isOriginal)?.offset ?? 0;
+    one.offset > 0 && hasMtimeOf(stats, one) && compare(one, contentOf(probe, probe.size)) === "same";
+  // A glob such as `app.log*` finds the copy under a name that its original has got later.
+  return [logPath, ...withLowerCounters(logPath), ...likelyActivePaths(logPath)]
+    .values()
+    .flatMap((path) => deps.checkpoints.ofPath(path))
+    .find(isOriginal);
 }
 
 function byIdentity(

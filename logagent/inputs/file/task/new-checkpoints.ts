@@ -56,7 +56,8 @@ export function firstSample(
 }
 
 export function createCheckpoint(
-  sample: FirstSample & Pick<Checkpoint, "reusedAtMs" | "leftAtMs">,
+  sample: FirstSample &
+    Pick<Checkpoint, "reusedAtMs" | "leftAtMs" | "formerIds" | "withheldFrom" | "filteredBy">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   const { path } = sample;
