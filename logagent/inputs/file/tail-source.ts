@@ -21,7 +21,7 @@ import type { OpenFile } from "./registry/open-file.ts";
 import { nextPollMs } from "./registry/poll-schedule.ts";
 import type { NameEvidence } from "./scan/name-evidence.ts";
 import { Scanner } from "./scan/scanner.ts";
-import { isWatchedByName } from "./stream/stream.ts";
+import { isWatchedByName, type Stream } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
 import type { TaskWatches } from "./task/watch-list.ts";
@@ -289,6 +289,7 @@ export class TailSource {
 
   /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
+    const archived = new Set(this.streams.all.filter(hasAllInArchive).map(({ checkpoint }) => checkpoint));
     for (const file of [...this.streams.files.values()]) closeFile(file, this.streams);
     this.#scanner.evidence.afterStop();
     this.#reportUnselectedEnds();
@@ -300,7 +301,7 @@ export class TailSource {
     // same lines in a copy.
     const { buffer } = deps.registry;
     const isInNoFile = (one: Checkpoint) =>
-      one.truncatedBy !== undefined && buffer.copies.endOf(one) < one.seen;
+      one.truncatedBy !== undefined && !archived.has(one) && buffer.copies.endOf(one) < one.seen;
     const isSavedByNextTask = (one: Checkpoint) => buffer.maySaveEnd(one) && buffer.hasRoomForEnd(one);
     const isKept = (one: Checkpoint) =>
       !isExactlyOnce(entry) && isInNoFile(one) && !isSavedByNextTask(one) && deps.owners.selects(one.path);
@@ -423,6 +424,10 @@ export class TailSource {
     const hasFiles = this.openFiles > 0 || this.streams.all.some(isWatchedByName) || this.archivesAtRest > 0;
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }
+}
+
+function hasAllInArchive({ checkpoint, location, hasSentPastArchive }: Stream): boolean {
+  return location === "archived" && checkpoint?.archiveKey !== undefined && !hasSentPastArchive;
 }
 
 /** Makes the files due, except those that wait to retry a read. Returns whether any is due. */

@@ -121,6 +121,8 @@ function applyCopy(
       hasFile: !isOriginalGone,
       sentTo,
     });
+    const stream = streams.of(checkpoint);
+    if (stream !== undefined) stream.hasSentPastArchive = (digest?.size ?? 0) < sentTo;
     if (isOriginalGone) addResult(checkpoint, { kind: "compressed", path, stats }, findings);
     return;
   }

@@ -71,6 +71,8 @@ export class Stream {
   lacks: "descriptor" | "slot" | undefined;
   /** All its bytes were acknowledged at some time after its rotation. */
   hasCaughtUp = false;
+  /** Its archive was made before the last lines that were sent, so only the sink may have those. */
+  hasSentPastArchive = false;
   lastClose: LastClose | undefined;
   /** Its size when its program moved on to the next file of a series. `Series` only knows open files. */
   endedAtSize: number | undefined;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
 import { SMALL_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../../support/process.ts";
@@ -233,4 +234,38 @@ for (const [bufferBytesMax, abandoned] of [
     await fixture.run(running, 6_000);
     await fixture.stop(running);
     assert.equal(files.length, abandoned);
+  });
+
+for (const [late, isKept] of [
+  ["", false],
+  ["after the copy\n", true],
+] as const)
+  test(`the sink ${isKept ? "keeps" : "drops"} a truncated log's lines if its archive has ${isKept ? "some" : "all"}`, async () => {
+    await using fixture = await SourceFixture.open();
+    // The kernel's times must be later than that of the first scan.
+    fixture.clock.wallOffsetMs = Date.now() - 1_000;
+    const abandoned: string[] = [];
+    const abandon = ({ files }: { files: { id: string }[] }) => abandoned.push(...files.map(({ id }) => id));
+    Object.assign(fixture.sink, { abandon });
+    const path = fixture.path("app.log");
+    writeFileSync(path, LINE.repeat(9));
+    const running = fixture.start({ path });
+    await fixture.run(running, 6_000);
+    fixture.sink.autoAck = false;
+    appendFileSync(path, "waiting\n");
+    await fixture.run(running, 6_000);
+    const [stream] = fixture.checkpoints.ofPath(path);
+    await sleep(20);
+    writeFileSync(fixture.path("tmp"), gzipSync(readFileSync(path)));
+    await sleep(20);
+    appendFileSync(path, late);
+    await fixture.run(running, 6_000);
+    truncateSync(path);
+    renameSync(fixture.path("tmp"), `${path}.1.gz`);
+    await eventually(async () => {
+      await fixture.run(running, 6_000);
+      assert.ok(stream?.archiveKey);
+    });
+    await fixture.stop(running);
+    assert.equal(!abandoned.includes(stream!.id), isKept);
   });
