@@ -1,4 +1,5 @@
-import { type BigIntStats, lstatSync, realpathSync } from "node:fs";
+import { type BigIntStats, lstatSync, readlinkSync, realpathSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { unlessSystemError } from "../../base/errors.ts";
 import { statFile } from "../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../state/checkpoints/checkpoint.ts";
@@ -6,6 +7,9 @@ import { type FileStamp, fileKeyOf } from "./times.ts";
 
 /** Some file systems have a timestamp resolution of two seconds. A more recent timestamp may hide the next change. */
 export const FOLDER_SETTLED_MS = 2_500;
+
+/** The longest chain of symlinks that Linux follows. */
+const LINKS_MAX = 40;
 
 /** The part of a stat that a scan keeps for each file. */
 export interface FileStats extends FileIdentity, Omit<FileStamp, "birthtimeNs"> {
@@ -38,6 +42,18 @@ export function hasFile(path: string, file: FileIdentity): boolean {
 /** The path with its links resolved. Undefined: nothing is there, or it can't be reached. */
 export function realPathOf(path: string): string | undefined {
   return unlessSystemError(() => realpathSync.native(path));
+}
+
+/** When a symlink, or a later one in its chain, was last created or renamed. Infinity if that is unknown. */
+export function linkChangedAtMs(path: string, linksLeft = LINKS_MAX): number {
+  const atMs = unlessSystemError(() => {
+    const stats = lstatSync(path, { throwIfNoEntry: false });
+    if (stats?.isSymbolicLink() !== true) return 0;
+    if (linksLeft === 0) return undefined;
+    const next = resolve(realpathSync.native(dirname(path)), readlinkSync(path));
+    return Math.max(Math.floor(stats.ctimeMs), linkChangedAtMs(next, linksLeft - 1));
+  });
+  return atMs ?? Number.POSITIVE_INFINITY;
 }
 
 /**

@@ -27,7 +27,6 @@ import {
   type StreamId,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
-import { folderOf } from "../state/checkpoints/file-folder.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 
 /** Enough to find a timestamp after a banner. */
@@ -87,11 +86,6 @@ export async function listCandidates(
     for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const byPath = Map.groupBy(known, ({ path }) => path);
-  // No name leads from a file to a path that the entry doesn't match.
-  const byFolder = Map.groupBy(
-    known.filter(({ path }) => !context.matches(path)),
-    folderOf,
-  );
   const generations = await listGenerations(context, known, { ...options, includesShared: true });
   const listing = generations.map(withLogOfCheckpoint);
   return listing.flatMap((file) => {
@@ -101,7 +95,6 @@ export async function listCandidates(
       ...(byLog.get(log) ?? []),
       ...[...withLowerCounters(log), ...activePathsOf(log)].flatMap((path) => byPath.get(path) ?? []),
     ]);
-    ofLog.push(...(byFolder.get(file.folder) ?? []));
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
     return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
@@ -121,24 +114,15 @@ function withLogOfCheckpoint(file: Generation): Generation {
  * A catch-all entry takes over an earlier entry's log in an old release. The file is still listed with that log, and gets its topic and rules,
  * unless the catch-all may have hidden some of its text.
  */
-function entryOfLog(checkpoint: Checkpoint, { deps }: SourceContext): string {
-  const { owners, checkpoints, scanned = new Map<string, SourceContext>() } = deps;
-  const { path } = checkpoint;
-  const entry =
-    owners.ownerOf(path) === undefined
-      ? presentEntryOf(checkpoint, { scanned, checkpoints })
-      : checkpoint.entry;
+function entryOfLog(
+  { entry, path }: Checkpoint,
+  { deps: { owners, checkpoints, scanned } }: SourceContext,
+): string {
   const owner = owners.known(owners.ownerOf(path) ?? entry) ?? entry;
-  const rules = owner === entry ? undefined : scanned.get(entry)?.entry;
+  const rules = owner === entry ? undefined : scanned?.get(entry)?.entry;
   if (rules === undefined || protectsText(rules) || hasFilters(rules) || !owners.matchesAnyAlias(entry, path))
     return entry;
   return Iterator.from(checkpoints.ofPath(path)).some((one) => one.entry === owner) ? owner : entry;
-}
-
-/** If a new entry matches a log by the target of its link, it takes over only the live file. The rotated ones go with that. */
-function presentEntryOf({ entry, path }: Checkpoint, { scanned, checkpoints }: Files): string {
-  if (scanned.has(entry)) return entry;
-  return Iterator.from(checkpoints.ofPath(path)).find((one) => scanned.has(one.entry))?.entry ?? entry;
 }
 
 /** Whether the entry of another log lists the file. */
@@ -248,10 +232,7 @@ export function contextOfFile(
   { id, path }: SentFile,
 ): SourceContext | undefined {
   const now = checkpoints.everNamed(id);
-  return (
-    contextOf(scanned, now?.path ?? path) ??
-    (now && scanned.get(presentEntryOf(now, { scanned, checkpoints })))
-  );
+  return contextOf(scanned, now?.path ?? path) ?? (now && scanned.get(now.entry));
 }
 
 /** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. A copy can lack its end. */

@@ -725,6 +725,19 @@ suite("an entry that replaces one with a symlink takes over no other log that th
   });
 });
 
+for (const compress of [":", "gzip pods/0.log.20270105-100000"])
+  test(`an entry for a link's target finishes the rotated files of the link's entry: ${compress}`, async (t) => {
+    const entries = [{ path: "containers/*.log" }];
+    const before = "mkdir pods containers; echo 1 > pods/0.log; ln -s ../pods/0.log containers/web.log";
+    const agent = await start(t, { entries, before });
+    entries[0] = { path: "pods/*.log" };
+    const rotate = "mv pods/0.log pods/0.log.20270105-100000";
+    await agent.runWhileStopped(
+      `echo 2 >> pods/0.log; ${rotate}; sleep 0.03; echo 3 > pods/0.log; ${compress}`,
+    );
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
+  });
+
 test("a shipped file of a removed entry with a symlink is no loss once it has been rotated away", async (t) => {
   const entries = [{ path: "link/*.log" }];
   const agent = await start(t, { entries, before: "mkdir real; ln -s real link; echo 0 > real/a.log" });

@@ -1,8 +1,9 @@
 // Finds out on disk which paths are the same log because of symlinks.
 //
 // A stream keeps the path at which it was found, and the search for rotated files goes by that path. But the config may come to match
-// the log under another one: a deployment removes `releases/1/log`, an entry changes from `current/log` to `releases/*/log`, or an
-// earlier entry has another link to the directory. The stream then goes to that entry, and gets that path.
+// the log under another one: a deployment removes `releases/1/log`, an entry changes from `current/log` to `releases/*/log`, or from
+// `containers/*.log` to the links' targets, or an earlier entry has another link to the directory. The stream then goes to that entry, and
+// gets that path.
 
 import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
@@ -12,11 +13,12 @@ import type { Glob } from "../../../../base/patterns/glob.ts";
 import { readsVolumes } from "../../../../conf/collect/pod-volumes.ts";
 import { findFiles, possibleLinks } from "../../../files/glob-walk.ts";
 import type { MountTable } from "../../../files/mounts.ts";
-import { realPathOf, statOf } from "../../../files/stat.ts";
+import { linkChangedAtMs, realPathOf, statOf } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { folderOf } from "../../../state/checkpoints/file-folder.ts";
 import { EXCLUDED, type OwnerConfig } from "../discovery/owners.ts";
 import { commit } from "../registry/commit.ts";
+import { wasAtPath } from "../stream/blind-window.ts";
 import type { SourceContext, TailDeps } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 
@@ -91,13 +93,23 @@ export class LinkedPaths {
     const { path, birthtimeNs } = checkpoint;
     // Without a creation time, the path is a part of a file's identity.
     if (birthtimeNs === 0n) return undefined;
+    const target = scans.mounts.linkTarget(path);
+    if (target !== undefined) return this.#matchOfTarget(target, checkpoint);
     const real = this.#realFolderOf(dirname(path));
     const match = real === undefined ? this.#matchOfRemoved(checkpoint) : this.#matchIn(real, checkpoint);
     if (match === undefined) return undefined;
     const owner = owners.ownerOf(match) ?? "";
     const isStillMatched = real !== undefined && owners.ownerSeenBy(owner, path) === owner;
-    // A link to a file may have pointed to other logs in the same directory.
-    return isStillMatched || scans.mounts.linkTarget(path) !== undefined ? undefined : match;
+    return isStillMatched ? undefined : match;
+  }
+
+  /** For a path that is a link to a file. It may have pointed to other logs, so only a stream that was found through this link counts. */
+  #matchOfTarget(target: string, checkpoint: Checkpoint): string | undefined {
+    const { path, foundAtMs = 0 } = checkpoint;
+    if (this.#deps.owners.ownerOf(path) !== undefined || !wasAtPath(checkpoint)) return undefined;
+    return linkChangedAtMs(path) <= foundAtMs
+      ? this.#matchIn(dirname(target), checkpoint, basename(target))
+      : undefined;
   }
 
   /** For a path whose directory is gone. Only a match through a link counts, because a renamed directory's logs keep their paths. */
@@ -108,9 +120,9 @@ export class LinkedPaths {
     return match === undefined || this.#realFolderOf(dirname(match)) === dirname(match) ? undefined : match;
   }
 
-  #matchIn(real: string, checkpoint: Checkpoint): string | undefined {
+  #matchIn(real: string, checkpoint: Checkpoint, name = basename(checkpoint.path)): string | undefined {
     const { owners, scans } = this.#deps;
-    const path = join(real, basename(checkpoint.path));
+    const path = join(real, name);
     const leadsThere = (one: string) =>
       scans.mounts.linkTarget(one) === path ||
       join(this.#realFolderOf(dirname(one)) ?? "", basename(one)) === path;
