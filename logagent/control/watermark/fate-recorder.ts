@@ -158,15 +158,15 @@ export class FateRecorder {
     });
   }
 
-  /** The backlogs that no entry ships, and that the ledger lacks. Those in the disk buffer stay owed. */
+  /** The backlogs that no entry ships, and that the ledger lacks. */
   unrecordedBacklogs(): readonly MissingLines[] {
     const { checkpoints, shipperOf, bufferedWithoutTask } = this.#sink;
-    const buffered = new Set(bufferedWithoutTask().map(({ id }) => id));
+    const buffered = new Map(bufferedWithoutTask().map(({ id, bytes }) => [id, bytes]));
     const backlogs: MissingLines[] = [];
     for (const checkpoint of checkpoints.all()) {
       const { id, offset, seen, doubted = 0, seenAtMs, writtenAtMs = 0 } = checkpoint;
-      const end = Math.max(seen, doubted);
-      if (end <= offset || shipperOf(checkpoint) !== undefined || buffered.has(id)) continue;
+      const end = Math.max(seen, doubted, offset + (buffered.get(id) ?? 0));
+      if (end <= offset || shipperOf(checkpoint) !== undefined) continue;
       const lines = { ...linesOf(checkpoint), fate: "deselected", closesBy: "return" } as const;
       const ranges = this.#unrecorded(lines, [[offset, end]], isUnselected);
       // A version without a ledger may have left the backlog long ago.

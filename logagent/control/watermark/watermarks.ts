@@ -293,13 +293,20 @@ export class Watermarks {
       : undefined;
   }
 
-  #ofSink({ name: sink, supervisor, bufferedWithoutTask }: Sink): SourceWatermark[] {
-    const buffered = bufferedWithoutTask().map(({ path, entry, topic = ANY_TOPIC, bytes }) =>
-      owedFile(
-        { sink, path, topic: qualifiedPattern(sink, topic), throughMs: this.#previousMs(sink, entry) },
-        `${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
-      ),
-    );
+  #ofSink({ name: sink, supervisor, checkpoints, shipperOf, bufferedWithoutTask }: Sink): SourceWatermark[] {
+    // A deselected copy has a gap instead, which can be acknowledged.
+    const isOwed = ({ id }: { readonly id: string }) => {
+      const checkpoint = checkpoints.everNamed(id);
+      return checkpoint === undefined || shipperOf(checkpoint) !== undefined;
+    };
+    const buffered = bufferedWithoutTask()
+      .filter(isOwed)
+      .map(({ path, entry, topic = ANY_TOPIC, bytes }) =>
+        owedFile(
+          { sink, path, topic: qualifiedPattern(sink, topic), throughMs: this.#previousMs(sink, entry) },
+          `${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
+        ),
+      );
     return [...buffered, ...supervisor.shippers.flatMap((task) => this.#measureTask(sink, task))];
   }
 

@@ -217,7 +217,15 @@ test("--drained counts the lines of a removed entry that are in the disk buffer"
   await host.collect();
   const { code, text } = await fleet.ctl("verify", "--host", host.ip, "--drained", "--timeout", "3s");
   assert.notEqual(code, 0);
-  assert.match(text, /app\.log: \d+ bytes in the disk buffer/);
+  assert.match(text, /790 bytes: not shipped .*app\.log/);
+
+  const watermark = async (...args: string[]) =>
+    (await fleet.ctl("watermark", "--host", host.ip, "--wait", "1m", ...args)).code;
+  assert.equal(await watermark("--since", "1h"), 5);
+  const topic = await fleet.topic();
+  await host.collect({ path: log, topic });
+  assert.equal((await fleet.records(topic, 100)).length, 100);
+  await eventually(async () => assert.equal(await watermark("--since", "1h"), 0), PATIENT);
 });
 
 test("a crash that is followed by other rules raises no false alarm", async () => {
