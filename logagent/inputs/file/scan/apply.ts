@@ -3,6 +3,7 @@
 import { type Abortable, untilAborted } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
+import { likelyActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
@@ -489,7 +490,7 @@ function isAtRest(checkpoint: Checkpoint, { path, stats }: NamedFile, nowMs: num
  * while an archive of it may appear, which would otherwise look like a missed file. The pruner removes those after a day.
  */
 export function forgetFinished(findings: Findings, steps: readonly Step[], streams: Streams): void {
-  const { owners, registry } = streams.context.deps;
+  const { owners, registry, checkpoints } = streams.context.deps;
   const finished = steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) => {
     const isDeleted =
       place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isCompressed !== true);
@@ -508,9 +509,10 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const marksWindow = atPath.length > 1 && atPath.at(-1)?.isActive !== true;
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
-    // A catch-all entry doesn't search for the archives of another entry's log.
+    // A catch-all entry doesn't search for the archives of another entry's log, and `app.log.2.gz` isn't named after `app.log.1`.
     const mayHaveArchive = () =>
       findings.archivedPaths.has(path) ||
+      likelyActivePaths(path).some((log) => checkpoints.hasPath(log)) ||
       owners.logsBehindCatchAll(path).length > 0 ||
       isInFolderOfOtherEntry(checkpoint, streams.context);
     const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive());

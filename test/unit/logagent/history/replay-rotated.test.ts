@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
@@ -98,6 +99,27 @@ suite("a log's path selects the files that were rotated before the agent started
     );
   });
 });
+
+for (const [glob, nameOf] of [
+  ["*.log*", (n: number) => `a.log.${n}`],
+  ["*.log", (n: number) => `a.${n}.log`],
+] as const)
+  test(`${nameOf(1)} from before the entry keeps its withheld lines when it is renumbered and compressed`, async () => {
+    await using log = await openLog();
+    const [first, second] = [1, 2].map((n) => log.fixture.path(nameOf(n))) as [string, string];
+    log.write(100);
+    renameSync(log.path, first);
+    log.write(100);
+    await log.collect({ path: log.fixture.path(glob), sample: [{ oneIn: 10 }] });
+    await log.tick(70_000);
+    renameSync(first, second);
+    renameSync(log.path, first);
+    execFileSync("gzip", [second]);
+    log.write(100);
+    for (let search = 0; search < 3; search += 1) await log.tick(70_000);
+    const { lines, problems } = await log.replay();
+    assert.deepEqual([lines.sort(), problems], [log.withheld().sort(), ""]);
+  });
 
 test("a replay names the files that it leaves out because they may be another program's", async () => {
   await using log = await openLog();
