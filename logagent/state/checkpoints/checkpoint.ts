@@ -104,6 +104,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly seenAtMs: number;
   /** When the file was last at its path, if it has moved. Other files may have been there since. */
   readonly leftAtMs?: number;
+  /** When an entry selected the log again that had been excluded. Files that came and went before then are not owed. */
+  readonly excludedUntilMs?: number;
   /** By cause: no record before this offset was withheld. Unlike the account, it outlasts a new ID and the data directory. */
   readonly withheldFrom?: WithheldFrom;
   /** The filters that have last dropped a record. No other filters have dropped one at or after `from`. */

@@ -738,6 +738,38 @@ for (const compress of [":", "gzip pods/0.log.20270105-100000"])
     assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
   });
 
+suite("a change that takes a log from its sink is rolled back", () => {
+  const day = (line: number) => `echo ${line} >> a.log; sleep 0.03; mv a.log a.log.${9 - line}; sleep 0.03`;
+  for (const [name, change, shipped] of [
+    ["another sink", { sinks: ["dr"] as string[] }, ["0", "1", "2", "3"]],
+    ["excludePaths", { excludePaths: ["/**/a.log"] as string[] }, ["0", "1", "3"]],
+  ] as const)
+    for (const compress of [":", "gzip a.log.8"])
+      for (const days of [[1], [1, 2]])
+        test(`${name}, after ${days.length} rotations and ${compress}`, async (t) => {
+          const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];
+          const agent = await start(t, { entries, before: "echo 0 > a.log" });
+          entries[0] = { path: "*.log", ...change };
+          await agent.runWhileStopped(":");
+          await agent.run(`sleep 0.03; ${days.map(day).join("; ")}; echo 3 > a.log; ${compress}; sleep 0.03`);
+          entries[0] = { path: "*.log" };
+          await agent.runWhileStopped(":");
+          const lines = shipped.filter((line) => line !== "2" || days.length === 2);
+          assert.deepEqual([agent.lines(), agent.losses()], [lines, []]);
+        });
+});
+
+test("a shipped log that is deleted while it is excluded is no loss", async (t) => {
+  const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];
+  const agent = await start(t, { entries, before: "echo 0 > a.log" });
+  entries[0] = { path: "*.log", excludePaths: ["/**/a.log"] };
+  await agent.runWhileStopped(":");
+  await agent.run("echo 1 >> a.log; rm a.log; sleep 0.03");
+  entries[0] = { path: "*.log" };
+  await agent.runWhileStopped(":");
+  assert.deepEqual([agent.lines(), agent.losses()], [["0"], []]);
+});
+
 test("a shipped file of a removed entry with a symlink is no loss once it has been rotated away", async (t) => {
   const entries = [{ path: "link/*.log" }];
   const agent = await start(t, { entries, before: "mkdir real; ln -s real link; echo 0 > real/a.log" });

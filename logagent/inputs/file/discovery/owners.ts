@@ -432,14 +432,15 @@ export class PathOwners {
 
   /**
    * The entry that takes over a file, or EXCLUDED. Undefined if the file keeps its entry. An entry that found the file under a
-   * later name keeps it for as long as the entry is in the config.
+   * later name keeps it for as long as the entry is in the config. One that has moved to other sinks keeps its files as a removed
+   * one does, and so catches up if it comes back.
    */
   newOwnerOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
     const candidate = this.#order.get(entry);
     if (candidate !== undefined && !matchesAny(candidate.globs, path)) return undefined;
     if (candidate !== undefined && this.#selects(candidate, path) === undefined) return undefined;
     const owner = this.ownerOf(path);
-    return owner === entry ? undefined : owner;
+    return owner === entry || (owner === EXCLUDED && candidate?.isElsewhere === true) ? undefined : owner;
   }
 }
 

@@ -180,9 +180,8 @@ export function reassign(
   { checkpoints, clock }: Pick<TailDeps, "checkpoints" | "clock">,
 ): void {
   const isSelectedAgain = checkpoint.entry === EXCLUDED && owner.entry !== EXCLUDED;
-  commit(checkpoints, { checkpoint }, { kind: "reassigned", owner });
-  if (isSelectedAgain)
-    commit(checkpoints, { checkpoint }, { kind: "searched", isAtPath: true, atMs: clock.wallMs() });
+  const exclusion = isSelectedAgain && { excludedUntilMs: clock.wallMs() };
+  commit(checkpoints, { checkpoint }, { kind: "reassigned", owner: { ...owner, ...exclusion } });
 }
 
 /** The new owner sets its topic when it opens the file. */

@@ -45,13 +45,11 @@ export function blindSinceMs(path: {
   const mayBeTruncated = active?.seen === 0 || isWrittenUnwatched;
   if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
+  const starts = seen.map((one) => Math.max(lastAtPathMs(one), (one.excludedUntilMs ?? 0) - KERNEL_TICK_MS));
   // Times from before the clock was set back don't count if there is a later one.
-  const comparable = seen.filter((checkpoint) => !isFuture(lastAtPathMs(checkpoint), path.nowMs));
+  const comparable = starts.filter((ms) => !isFuture(ms, path.nowMs));
   if (seen.length > 0)
-    return (comparable.length > 0 ? comparable : seen).reduce(
-      (ms, one) => Math.max(ms, lastAtPathMs(one)),
-      0,
-    );
+    return (comparable.length > 0 ? comparable : starts).reduce((a, b) => Math.max(a, b), 0);
   const coveredMs = path.coveredSinceMs();
   if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
   // With exactly-once delivery, a lost data directory may leave only a rotated file's position, and no time for the entry.

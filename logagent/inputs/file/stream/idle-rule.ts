@@ -4,6 +4,8 @@
 //   1. was fully shipped,
 //   2. had not been written for an hour, by its mtime, and
 //   3. was last seen like that less than a minute ago.
+//
+// The same holds for a shipped log whose exclusion ended less than a minute ago, because what it got while excluded is not owed.
 
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isFuture } from "./blind-window.ts";
@@ -15,10 +17,20 @@ export const SAVE_IDLE_MS = UNOBSERVED_MAX_MS / 3;
 
 /** Whether the rule holds for a stream at `nowMs`, in milliseconds since the Unix epoch. */
 export function isIdle(checkpoint: Checkpoint, nowMs: number): boolean {
-  const { offset, seen, doubted = seen, statSize = seen, writtenAtMs, seenAtMs, leftAtMs } = checkpoint;
+  const {
+    offset,
+    seen,
+    doubted = seen,
+    statSize = seen,
+    writtenAtMs,
+    seenAtMs,
+    leftAtMs,
+    excludedUntilMs,
+  } = checkpoint;
   // Text may replace preallocated zeros through mmap, which need not update the mtime. So they count as unshipped.
   if (Math.max(seen, doubted, statSize) > offset) return false;
-  const observedAtMs = leftAtMs ?? seenAtMs;
-  if (writtenAtMs === undefined || observedAtMs - writtenAtMs < IDLE_MS) return false;
+  const observedAtMs = Math.max(leftAtMs ?? seenAtMs, excludedUntilMs ?? 0);
+  const wasQuiet = writtenAtMs !== undefined && observedAtMs - writtenAtMs >= IDLE_MS;
+  if (!wasQuiet && observedAtMs !== excludedUntilMs) return false;
   return nowMs - observedAtMs < UNOBSERVED_MAX_MS && !isFuture(observedAtMs, nowMs);
 }

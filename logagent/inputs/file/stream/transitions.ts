@@ -215,7 +215,7 @@ export type StreamEvent =
   /** `atPathMs` is set if the file is still at its path, and no search for missed streams is pending. */
   | { readonly kind: "closed"; readonly atPathMs: number | undefined; readonly isDeletedAndShipped: boolean }
   // From the agent's limits and its config.
-  | { readonly kind: "reassigned"; readonly owner: Owner }
+  | { readonly kind: "reassigned"; readonly owner: Owner & Pick<Checkpoint, "excludedUntilMs"> }
   /** `from: end` has skipped its start, but the entry was not new. Nothing of it has been sent. */
   | { readonly kind: "rewound" }
   /** The stream's deleted file is closed to free disk space. */
