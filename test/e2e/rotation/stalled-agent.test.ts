@@ -759,6 +759,16 @@ suite("a change that takes a log from its sink is rolled back", () => {
         });
 });
 
+for (const name of ["r.tmp", "r.log.tmp", "r.part"])
+  test(`a catch-all's ${name} that is renamed to an earlier entry's log continues with that entry's rules`, async (t) => {
+    const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+    const agent = await start(t, { entries: [{ path: "*.log", topic: "own", redact }, { path: "*" }] });
+    await agent.run(`echo 0 > ${name}`);
+    await agent.run(`mv ${name} r.log`, { polls: 2 });
+    await agent.run("echo password=1 >> r.log");
+    assert.deepEqual([agent.lines("t"), agent.lines("own"), agent.losses()], [["0"], ["***"], []]);
+  });
+
 test("a shipped log that is deleted while it is excluded is no loss", async (t) => {
   const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];
   const agent = await start(t, { entries, before: "echo 0 > a.log" });

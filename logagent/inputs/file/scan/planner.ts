@@ -16,6 +16,7 @@ import type {
   PathFacts,
   SearchOptions,
 } from "../rotation/findings.ts";
+import { yieldToEarlierEntry } from "../rotation/other-entries.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import {
@@ -162,9 +163,12 @@ export class ScanPlanner {
     const hasSearched = this.#isSearchDue || (await this.#needsSearch([...streams.all], findings));
     if (hasSearched) {
       // The directory that an open file was rotated to may have newer rotated files. That of a symlink's target may be renamed.
-      for (const file of streams.files.values())
-        if (file.checkpoint.folder !== undefined || findings.scanResults.get(file.key)?.place.kind !== "live")
+      for (const file of streams.files.values()) {
+        const isLive = findings.scanResults.get(file.key)?.place.kind === "live";
+        if (file.checkpoint.folder !== undefined || !isLive)
           streams.noteDirectory(file.checkpoint, file.path);
+        if (!isLive) yieldToEarlierEntry(file, streams);
+      }
       await this.#search(findings, {
         atMs,
         patternFolders: patternFolders(),
