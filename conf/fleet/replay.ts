@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
-import { activePathsOf, withoutInnerCounter } from "../../base/patterns/rotated-names.ts";
+import { activePathsAbove, likelyActivePaths } from "../../base/patterns/rotated-names.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { containerPathOf } from "../collect/pod-volumes.ts";
 import { expectedOfTopic } from "../collect/topic.ts";
@@ -103,11 +103,9 @@ export const NOT_STARTED: ReplayProgress = {
 export function pathMatcher(glob: string | undefined): (path: string) => boolean {
   if (glob === undefined) return () => true;
   const globs = compileGlob(glob, { dot: true });
-  const matches = (path: string | undefined) =>
-    path !== undefined && (path === glob || matchesAny(globs, path));
+  const matches = (path: string) => path === glob || matchesAny(globs, path);
   const isSelected = (path: string | undefined) =>
-    path !== undefined &&
-    (matches(path) || [withoutInnerCounter(path), ...activePathsOf(path)].some(matches));
+    path !== undefined && [path, ...likelyActivePaths(path), ...activePathsAbove(path)].some(matches);
   return (path) => isSelected(path) || isSelected(containerPathOf(path));
 }
 
