@@ -141,7 +141,11 @@ export abstract class Agents {
   }
 
   async removeEntry(): Promise<void> {
-    await this.ending((life) => life.apply([], this.#sender));
+    const { entry } = this;
+    const kept =
+      entry !== undefined && this.options.history.settings.removesOnlySink ? this.#configOf(entry) : [];
+    const elsewhere = kept.map((one) => ({ ...one, sinks: ["other"] }));
+    await this.ending((life) => life.apply(elsewhere, this.#sender));
     this.entry = undefined;
   }
 
@@ -218,10 +222,13 @@ export abstract class Agents {
   protected abstract launch(): Promise<AgentLife>;
 
   protected async addEntry(entry: ModelEntry): Promise<void> {
+    await this.current?.apply(this.#configOf(entry), this.#sender);
+  }
+
+  #configOf(entry: ModelEntry) {
     const { settings, world } = this.options.history;
     const paths = settings.firstEntry === undefined ? [] : [world.path(settings.firstEntry)];
-    const entries = [...paths, entry.path].map((path) => configOf({ ...entry, path }, settings.delivery));
-    await this.current?.apply(entries, this.#sender);
+    return [...paths, entry.path].map((path) => configOf({ ...entry, path }, settings.delivery));
   }
 
   protected kill(life: AgentLife): Promise<void> {

@@ -118,7 +118,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
 export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";
   const scenario = flatMapOperations(scenarioOf(seed, delivery), (op) => (isOrdinary(op) ? [op] : []));
-  return { ...scenario, hasBirthTimes: true };
+  return { ...scenario, hasBirthTimes: true, ...(seed % 3 === 0 && { removesOnlySink: true }) };
 }
 
 export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {

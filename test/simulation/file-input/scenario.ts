@@ -10,6 +10,8 @@ export interface Settings {
   readonly from: "beginning" | "end";
   /** An earlier entry with the same options has this log, so the other one is a catch-all. Together they owe the same. */
   readonly firstEntry?: string;
+  /** "remove entry" leaves the entry in the config, and gives it another sink. */
+  readonly removesOnlySink?: true;
   /** The entry has `archives`. No seed sets it. */
   readonly archives?: true | undefined;
   /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */

@@ -183,6 +183,14 @@ test("a new file that a stopping task notes does not hide a log that was rotated
     inotify: { isFlat: true },
   }));
 
+test("a task whose entry moves to another sink finds a log that was rotated before it was opened", () =>
+  assertHolds({
+    removesOnlySink: true,
+    inotify: {},
+    barriers: "urgent",
+    ops: [{ op: "append" }, { op: "rotate" }, { op: "change rules" }],
+  }));
+
 test("a task whose entry is removed finds the archive of an unopened log", () =>
   assertHolds({
     barriers: "periodic",

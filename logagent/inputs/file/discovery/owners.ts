@@ -76,7 +76,7 @@ export class PathOwners {
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Owner> = new Map();
   #byFolder = new PatternIndex<Owner>();
-  /** The index from before an entry was last removed. */
+  /** The index from before an entry last left this sink. */
   #formerByFolder = this.#byFolder;
   #byRotated = new PatternIndex<Owner>();
   #redacting: ReadonlySet<string> = new Set();
@@ -113,7 +113,8 @@ export class PathOwners {
   setOrder(entries: readonly (string | OwnerConfig)[]): void {
     const [order, byFolder] = [this.#order, this.#byFolder];
     this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
-    if (order.keys().some((entry) => !this.#order.has(entry))) this.#formerByFolder = byFolder;
+    const hasLeft = ({ path, isElsewhere }: Owner) => !isElsewhere && this.known(path) === undefined;
+    if (order.values().some(hasLeft)) this.#formerByFolder = byFolder;
     for (const links of [this.#aliases, this.#fileLinks]) links.retain((entry) => this.#order.has(entry));
   }
 
@@ -259,14 +260,15 @@ export class PathOwners {
   }
 
   /**
-   * Like `ownerOf`, for an entry's task. For a removed entry, a path without an owner keeps the one from before the last
-   * removal. So its last search still finds its files, and takes none from an entry that was removed with it. If the entry
+   * Like `ownerOf`, for an entry's task. If the entry is removed, or has moved to other sinks, a path without an owner keeps the one
+   * from before that. So its last search still finds its files, and takes none from an entry that was removed with it. If the entry
    * owns the file only under another path, this path has no owner.
    */
   ownerSeenBy(entry: string, path: string): string | undefined {
     const owner = this.ownerOf(path);
     const own = this.#order.get(entry);
     if (own === undefined) return owner ?? this.#find(path, this.#formerByFolder);
+    if (own.isElsewhere) return this.selects(path) ? owner : this.#find(path, this.#formerByFolder);
     const isByAlias = owner === entry && this.pathsOf(path).length > 1 && !this.#claims(own, path);
     return isByAlias ? undefined : owner;
   }
