@@ -769,6 +769,37 @@ for (const name of ["r.tmp", "r.log.tmp", "r.part"])
     assert.deepEqual([agent.lines("t"), agent.lines("own"), agent.losses()], [["0"], ["***"], []]);
   });
 
+for (const name of ["r.tmp", "r.part"])
+  suite(`a catch-all's ${name} becomes an earlier entry's r.log`, () => {
+    async function startRenamed(t: TestContext, polls: number) {
+      const entries = [{ path: "*.log", topic: "own" }, { path: "*" }];
+      const agent = await start(t, { entries, held: new HeldFiles() });
+      await agent.run(`echo 0 > ${name}`);
+      await agent.run(`echo 1 >> ${name}; mv ${name} r.log`, { polls });
+      return agent;
+    }
+
+    for (const polls of [1, 2, 3])
+      for (const end of ["rm r.log", "gzip r.log"])
+        test(`and ${end} follows after ${polls} polls`, async (t) => {
+          const agent = await startRenamed(t, polls);
+          await agent.run(end, { polls: 80 });
+          assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+        });
+
+    for (const [how, rotate] of [
+      ["renamed", "mv r.log r.log.1"],
+      ["copied", "cp r.log r.log.1; sleep 0.03; : > r.log"],
+    ])
+      test(`and is later ${how} and compressed while no agent runs`, async (t) => {
+        const agent = await startRenamed(t, 8);
+        await agent.runWhileStopped(
+          `echo 2 >> r.log; sleep 0.03; ${rotate}; sleep 0.03; echo 3 >> r.log; gzip r.log.1`,
+        );
+        assert.deepEqual([agent.lines(), agent.losses()], [["0", "1", "2", "3"], []]);
+      });
+  });
+
 test("a shipped log that is deleted while it is excluded is no loss", async (t) => {
   const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];
   const agent = await start(t, { entries, before: "echo 0 > a.log" });

@@ -19,6 +19,7 @@ import type { SourceContext } from "../task/context.ts";
 import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
 import { giveUpOnMetadata, hasMetadataWaitExpired } from "../task/missing-metadata.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
+import { closeLeaving } from "../task/renamed-to-entry.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
@@ -301,7 +302,7 @@ export class Tailer {
       if (cursor.acks.isSettled && !this.isScanning) discardFile(file, streams);
     } else if (stream.isLeaving) {
       // The next task must find the oldest file first.
-      if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
+      if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeLeaving(file, streams);
     } else if (file.size > cursor.offset && this.#context.settings.lacksMetadata(file.checkpoint)) {
       if (hasMetadataWaitExpired(file, streams, nowMs)) giveUpOnMetadata(file, streams);
       else this.#observeEnd(file);

@@ -4,7 +4,6 @@
 import { basename, dirname } from "node:path";
 import {
   isCompressedName,
-  isNamedAfter,
   unambiguousActiveNames,
   unambiguousActivePaths,
   uncompressedPath,
@@ -16,11 +15,9 @@ import { createdNs, hasMtimeOf, isArchive, msOf, type NamedFile, wasRenamed } fr
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
-import type { OpenFile } from "../registry/open-file.ts";
 import { blindSinceMs, isCreatedSince, mayHideTruncation } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
-import type { Streams } from "../task/streams.ts";
 import { hasStem } from "./declared-files.ts";
 import { CHANGING, DUPLICATE, isCopyOfActive, type Origin, TRUNCATION_FOLLOWS_MS } from "./origins.ts";
 import { COPY_TAKES_MS, COPY_WAIT_MS } from "./quick-search.ts";
@@ -54,24 +51,6 @@ export function isOwedByEarlierEntry(
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
     logs.some((log) => owners.matchesAnyAlias(patterns.path, log))
   );
-}
-
-/** A catch-all's file may be renamed to the log of an earlier entry, as `pay.tmp` to `pay.log`. It goes on with that entry's topic and rules. */
-export function yieldToEarlierEntry(file: OpenFile, streams: Streams): void {
-  const { entry, deps } = streams.context;
-  const { owners } = deps;
-  const { checkpoint, stream } = file;
-  const path = owners.entryCount < 2 || checkpoint.entry !== entry.path ? undefined : file.path;
-  if (
-    path === undefined ||
-    !owners.isOwnedBefore(entry.path, path) ||
-    !owners.matchesAnyAlias(entry.path, path)
-  )
-    return;
-  const owner = owners.ownerOf(path);
-  const isOwnName = (log: string) => log === path || isNamedAfter(path, { log });
-  if (owner === undefined || owners.pathsOf(stream.logPath).some(isOwnName)) return;
-  streams.dispatch(checkpoint, { kind: "reassigned", owner: { entry: owner, topic: checkpoint.topic } });
 }
 
 /** For a file that holds no stream of this entry. Returns `own` unless the file holds another entry's stream, or waits because it may. */

@@ -5,7 +5,7 @@
 //   renamed, without a checkpoint     it gets one, by which the search finds it
 //   deleted                           the task takes the descriptor, and ships from the checkpoint or from the start
 
-import { fstatSync, openSync } from "node:fs";
+import { fstatSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
@@ -16,7 +16,7 @@ import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, NO_BYTES, wasChangedOffline } from "../../../state/checkpoints/checkpoint.ts";
 import { checkpointOfHeld, type HeldFile, type HeldFiles, isFinished } from "../registry/held-files.ts";
-import type { TailDeps } from "../task/context.ts";
+import { holdOpenFile } from "../registry/hold-open-file.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { adoptNameless } from "./open.ts";
@@ -59,31 +59,9 @@ export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: 
   }
 }
 
-/** Closes files that no task will take. */
-export function abandonHeldFiles(
-  { held, ...deps }: Pick<TailDeps, "held" | "checkpoints" | "onMissing">,
-  isAbandoned: (file: HeldFile) => boolean,
-): void {
-  if (held !== undefined) for (const file of held.all.filter(isAbandoned)) abandon(file, held, deps);
-}
-
-/** A deleted file without a checkpoint would leave no trace, so it gets a gap. */
-function abandon(
-  file: HeldFile,
-  held: HeldFiles,
-  { checkpoints, onMissing }: Pick<TailDeps, "checkpoints" | "onMissing">,
-): void {
-  const isUnknown = !isFinished(file) && checkpointOfHeld(file, checkpoints) === undefined;
-  const stats = isUnknown ? fstatSync(file.fd) : undefined;
-  const cause = "possible loss (deleted during a hand-over, and no task has taken it)";
-  if (stats?.nlink === 0 && stats.size > 0)
-    onMissing?.({ ...file.owner, fate: "possibly-lost", path: file.logPath, cause });
-  held.release(file);
-}
-
 /** Call this before a task closes its files. A file may be deleted before the next task has opened it. */
 export function holdForNextTask(held: HeldFiles, { context, files }: Streams): void {
-  const { owners, registry, volumes, stopGoal } = context.deps;
+  const { owners, registry, stopGoal } = context.deps;
   if (stopGoal?.() !== undefined) return;
   const wanted = [...files.values()]
     .filter((file) => !file.isNameless && file.eviction === undefined)
@@ -91,20 +69,15 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
     .sort((a, b) => b.mtimeMs - a.mtimeMs);
   const { descriptors } = registry;
   const ofStandby = held.all.filter(({ claims }) => claims === undefined).toArray();
-  for (const { fd, stream, checkpoint } of wanted.slice(0, Math.max(0, descriptors.free - ofStandby.length)))
-    unlessSystemError(() => {
-      const file: HeldFile & { readonly claims: DisposableStack } = {
-        stats: statOpenFile(fd),
-        fd: openSync(`/proc/self/fd/${fd}`, "r"),
-        logPath: stream.logPath,
-        owner: context.ownerFor({ path: stream.logPath }),
-        hadCheckpoint: stream.isActive && wasChangedOffline(checkpoint) ? "provisional" : "regular",
-        claims: new DisposableStack(),
-      };
-      file.claims.use(descriptors.claim());
-      file.claims.use(volumes?.hold(file.logPath, () => abandon(file, held, context.deps)));
-      held.add(file);
-    });
+  for (const file of wanted.slice(0, Math.max(0, descriptors.free - ofStandby.length))) {
+    const { logPath, isActive } = file.stream;
+    const hadCheckpoint = isActive && wasChangedOffline(file.checkpoint) ? "provisional" : "regular";
+    holdOpenFile(
+      file,
+      { logPath, owner: context.ownerFor({ path: logPath }), hadCheckpoint },
+      { ...context.deps, held },
+    );
+  }
 }
 
 function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {

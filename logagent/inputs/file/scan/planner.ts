@@ -16,7 +16,6 @@ import type {
   PathFacts,
   SearchOptions,
 } from "../rotation/findings.ts";
-import { yieldToEarlierEntry } from "../rotation/other-entries.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import {
@@ -29,6 +28,7 @@ import {
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
+import { yieldToEarlierEntry } from "../task/renamed-to-entry.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, applyUnshippedEnds, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
