@@ -360,7 +360,8 @@ async function sourcesOfFile(
   dated: DatedFile,
   search: TimeSearch,
 ): Promise<readonly ReplaySource[]> {
-  if (!search.wanted.hasFile(file.source?.checkpoint?.id, file.logPath)) return [];
+  if (!search.wanted.has(file.source?.checkpoint ?? { path: file.logPath, folder: dated.candidate.folder }))
+    return [];
   const sources: ReplaySource[] = [];
   for (const idRange of file.idRanges) {
     if (search.examined.has(idRange.id) || idRange.from >= file.size) continue;

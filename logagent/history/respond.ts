@@ -145,7 +145,7 @@ function mayHaveLogAt({ checkpoints, scanned }: SinkRuntime, path: string): bool
   const mayMatch = (entry: string) => wanted.matches(entry) || (!isLiteral && mayOverlap(entry, path));
   return (
     scanned.values().some((context) => context.matches(path) || mayMatch(context.entry.path)) ||
-    Iterator.from(checkpoints.all()).some((one) => wanted.hasCheckpoint(one))
+    Iterator.from(checkpoints.all()).some((one) => wanted.has(one))
   );
 }
 

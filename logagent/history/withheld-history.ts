@@ -62,7 +62,7 @@ export async function readWithheldHistory(
   const snapshot = () => {
     runtime.deliveries?.closeSegments();
     for (const checkpoint of runtime.checkpoints.all())
-      if (wanted.hasCheckpoint(checkpoint)) addCheckpoint(histories, checkpoint);
+      if (wanted.has(checkpoint)) addCheckpoint(histories, checkpoint);
   };
   const { coveredSinceMs } = await eachSegment(
     runtime,

@@ -58,7 +58,7 @@ export function addTargetOptions(command: Command): Command {
     .option("--host <agent-ids>", "select these hosts", namesOption)
     .option(
       "--path <glob>",
-      "only the logs at these paths, or whose symlinked directory leads there, including files named like their rotated files, such as app.log.1 and app.1.log (default: all)",
+      "only the logs at these paths, including files named like their rotated files, such as app.log.1 and app.1.log; a symlinked directory may be given by its real path (default: all)",
       globOption,
     )
     .option(

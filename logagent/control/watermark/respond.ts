@@ -40,12 +40,12 @@ export function respondToWatermarkQuery(
 ): LongRunningResponse {
   const { watermarks } = writer;
   const run = async (signal: AbortSignal): Promise<string> => {
-    const measure = () => watermarks.measure().filter(sourceFilter(query, sinks));
+    const isSelected = sourceFilter(query, sinks);
     const beganAtMs = clock.monotonicMs();
     // This includes the query's latency, so the time has passed by both clocks.
     const aheadMs = clock.wallMs() - query.askedAtMs;
     const wantedMs = Math.min(query.untilMs + Math.max(0, aheadMs), clock.wallMs());
-    let sources = measure();
+    let sources = watermarks.measure().filter(isSelected);
     const pauseMs = Math.max(POLL.everyMs, (clock.monotonicMs() - beganAtMs) * POLL.pauseFactor);
     const isBehind = () => (earliestOf(sources, query.topic)?.throughMs ?? wantedMs) < wantedMs;
     const isRepeated = watermarks.wasHurriedSince(wantedMs);
@@ -53,13 +53,12 @@ export function respondToWatermarkQuery(
     const deadlineMs = clock.monotonicMs() + WATERMARK_WAIT_MS;
     while (isBehind() && clock.monotonicMs() < deadlineMs) {
       await clock.sleep(Math.ceil(Math.min(pauseMs, deadlineMs - clock.monotonicMs())), { signal });
-      sources = measure();
+      sources = watermarks.measure().filter(isSelected);
     }
     if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);
     const earliest = earliestOf(sources, query.topic);
     const gaps = gapsIn(writer.ledger.gaps, widenedBySkew(query, aheadMs));
     writer.ledger.seal(gaps);
-    const isSelected = sourceFilter(query, sinks);
     const isOfSelection = ({ source, topic }: GapItem) =>
       source === undefined
         ? query.files === undefined || earliestOf(sources, topic) !== undefined

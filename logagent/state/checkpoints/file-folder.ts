@@ -2,12 +2,14 @@
 import { basename, dirname, join } from "node:path";
 import type { Checkpoint } from "./checkpoint.ts";
 
+type Place = Pick<Checkpoint, "path" | "folder">;
+
 /** The directory in which the file was last found, with symlinks resolved. */
-export function folderOf({ path, folder }: Checkpoint): string {
+export function folderOf({ path, folder }: Place): string {
   return folder ?? dirname(path);
 }
 
 /** The log's name in {@link folderOf}: `releases/7/app.log` for `current/app.log`. */
-export function logPathInFolder(checkpoint: Checkpoint): string {
+export function logPathInFolder(checkpoint: Place): string {
   return join(folderOf(checkpoint), basename(checkpoint.path));
 }
