@@ -509,10 +509,14 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const marksWindow = atPath.length > 1 && atPath.at(-1)?.isActive !== true;
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
-    // A catch-all entry doesn't search for the archives of another entry's log, and `app.log.2.gz` isn't named after `app.log.1`.
+    // An `app.log.1` from before its entry has that path, and `app.log.2.gz` isn't named after it.
+    const wasRotatedEarlier = () =>
+      (checkpoint.writtenAtMs ?? 0) <= (checkpoints.appliedAtMs(checkpoint.entry) ?? 0) &&
+      likelyActivePaths(path).some((log) => checkpoints.hasPath(log));
+    // A catch-all entry doesn't search for the archives of another entry's log.
     const mayHaveArchive = () =>
       findings.archivedPaths.has(path) ||
-      likelyActivePaths(path).some((log) => checkpoints.hasPath(log)) ||
+      wasRotatedEarlier() ||
       owners.logsBehindCatchAll(path).length > 0 ||
       isInFolderOfOtherEntry(checkpoint, streams.context);
     const isNeeded = truncatedBy === undefined && (!wasDeleted || marksWindow || mayHaveArchive());

@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -120,6 +129,41 @@ for (const [glob, nameOf] of [
     const { lines, problems } = await log.replay();
     assert.deepEqual([lines.sort(), problems], [log.withheld().sort(), ""]);
   });
+
+for (const isRotatedFirst of [true, false])
+  test(`a log's real path selects its ${isRotatedFirst ? "file from before the entry" : "olddir"}`, async () => {
+    await using log = await openLog();
+    const real = log.fixture.path("real/a.log");
+    mkdirSync(log.fixture.path("real/old"), { recursive: true });
+    symlinkSync("real", log.fixture.path("current"));
+    const collect = () => log.collect({ path: log.fixture.path("current/*.log") });
+    log.write(10);
+    renameSync(log.path, real);
+    if (!isRotatedFirst) await collect();
+    renameSync(real, log.fixture.path(isRotatedFirst ? "real/a.log.1" : "real/old/a.log.1"));
+    log.write(10);
+    renameSync(log.path, real);
+    await collect();
+    await log.tick(70_000);
+    const { lines } = await log.replay({ ...ALL, path: real });
+    assert.deepEqual(
+      numbersOf(lines).sort((a, b) => a - b),
+      upTo(20),
+    );
+  });
+
+test("a worker's deleted log leaves no checkpoint", async () => {
+  await using log = await openLog(1_000);
+  const worker = log.fixture.path("a.1.log");
+  log.write(1);
+  await log.collect({ path: log.fixture.path("*.log") });
+  await setTimeout(20);
+  writeFileSync(worker, "started\n");
+  await log.tick(70_000);
+  rmSync(worker);
+  for (let search = 0; search < 3; search += 1) await log.tick(70_000);
+  assert.equal(log.fixture.checkpoints.hasPath(worker), false);
+});
 
 test("a replay names the files that it leaves out because they may be another program's", async () => {
   await using log = await openLog();
