@@ -3,6 +3,7 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
+import { commit } from "./registry/commit.ts";
 import { LinkedPaths, reassign } from "./scan/linked-paths.ts";
 import type { TailDeps } from "./task/context.ts";
 
@@ -36,6 +37,9 @@ export async function followPaths(
       if (entry === EXCLUDED) reassign(checkpoint, { entry, topic: checkpoint.topic }, deps);
       else if (newOwner !== undefined)
         reassign(checkpoint, { entry: newOwner.path, topic: topicOfFile(newOwner, path) }, deps);
+      const isInOtherSink = owners.known(checkpoint.entry) === undefined;
+      if (byPath.has(checkpoint.entry) && isInOtherSink !== (checkpoint.isInOtherSink ?? false))
+        commit(checkpoints, { checkpoint }, { kind: "sinksChanged", isInOtherSink });
       if (slice.isOver) await slice.yieldTurn();
     }
   });

@@ -106,6 +106,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly leftAtMs?: number;
   /** When an entry selected the log again that had been excluded. Files that came and went before then are not owed. */
   readonly excludedUntilMs?: number;
+  /** Its entry ships only to other sinks. That entry catches up if it comes back. For any other, the log has been excluded. */
+  readonly isInOtherSink?: boolean;
   /** By cause: no record before this offset was withheld. Unlike the account, it outlasts a new ID and the data directory. */
   readonly withheldFrom?: WithheldFrom;
   /** The filters that have last dropped a record. No other filters have dropped one at or after `from`. */

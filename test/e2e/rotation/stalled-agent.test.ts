@@ -739,23 +739,33 @@ for (const compress of [":", "gzip pods/0.log.20270105-100000"])
   });
 
 suite("a change that takes a log from its sink is rolled back", () => {
-  const day = (line: number) => `echo ${line} >> a.log; sleep 0.03; mv a.log a.log.${9 - line}; sleep 0.03`;
-  for (const [name, change, shipped] of [
-    ["another sink", { sinks: ["dr"] as string[] }, ["0", "1", "2", "3"]],
-    ["excludePaths", { excludePaths: ["/**/a.log"] as string[] }, ["0", "1", "3"]],
+  for (const [name, change] of [
+    ["another sink", { sinks: ["dr"] as string[] }],
+    ["excludePaths", { excludePaths: ["/**/a.log"] as string[] }],
   ] as const)
-    for (const compress of [":", "gzip a.log.8"])
-      for (const days of [[1], [1, 2]])
-        test(`${name}, after ${days.length} rotations and ${compress}`, async (t) => {
+    for (const how of [
+      "create",
+      "create compress",
+      "create compress delaycompress",
+      "copytruncate",
+      "copytruncate compress",
+    ])
+      for (const days of [["1"], ["1", "2", "3"]])
+        test(`${name}, after ${days.length} rotations with ${how}`, async (t) => {
           const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];
-          const agent = await start(t, { entries, before: "echo 0 > a.log" });
+          const config = `printf '%s\\n' "$PWD/a.log {" 'rotate 9' ${how} } > ../logrotate.conf`;
+          const agent = await start(t, { entries, before: `${config}; echo 0 > a.log` });
           entries[0] = { path: "*.log", ...change };
           await agent.runWhileStopped(":");
-          await agent.run(`sleep 0.03; ${days.map(day).join("; ")}; echo 3 > a.log; ${compress}; sleep 0.03`);
+          for (const day of days)
+            await agent.run(
+              `sleep 0.03; echo ${day} >> a.log; sleep 0.03; logrotate -f -s ../state ../logrotate.conf`,
+            );
+          await agent.run("sleep 0.03; echo last >> a.log; sleep 0.03");
           entries[0] = { path: "*.log" };
           await agent.runWhileStopped(":");
-          const lines = shipped.filter((line) => line !== "2" || days.length === 2);
-          assert.deepEqual([agent.lines(), agent.losses()], [lines, []]);
+          const owed = name === "excludePaths" ? ["1"] : days;
+          assert.deepEqual([agent.lines(), agent.losses()], [["0", ...owed, "last"], []]);
         });
 });
 
@@ -799,6 +809,19 @@ for (const name of ["r.tmp", "r.part"])
         assert.deepEqual([agent.lines(), agent.losses()], [["0", "1", "2", "3"], []]);
       });
   });
+
+test("a catch-all doesn't catch up on the files that a removed entry has shipped to another sink", async (t) => {
+  const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+  const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "a.log", redact }, { path: "*.log" }];
+  const agent = await start(t, { entries, before: "echo 0 > a.log" });
+  entries[0] = { path: "a.log", redact, sinks: ["dr"] };
+  await agent.runWhileStopped(":");
+  const rotate = (to: string) => `sleep 0.03; mv a.log a.log.${to}; sleep 0.03`;
+  await agent.run(`${rotate("2")}; echo password=1 > a.log; ${rotate("1")}; echo 2 > a.log; sleep 0.03`);
+  entries.shift();
+  await agent.runWhileStopped(":");
+  assert.deepEqual([agent.lines(), agent.losses()], [["0", "2"], []]);
+});
 
 test("a shipped log that is deleted while it is excluded is no loss", async (t) => {
   const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "*.log" }];

@@ -31,7 +31,7 @@ import {
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { isFuture, isSince, lastAtPathMs, successorsOwedFromMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, mayBeUnrelated } from "./classify.ts";
@@ -147,7 +147,7 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
-    const sinceMs = Math.max(searchedUntilMs(facts, options.searchedAtMs), lastAtPathMs(last));
+    const sinceMs = Math.max(searchedUntilMs(facts, options.searchedAtMs), successorsOwedFromMs(last));
     const overwritten = await findOverwrittenCopy(this.#search, facts, { sinceMs, isInWindow });
     // Even if it is shipped, earlier copies may have been overwritten unseen.
     if (overwritten?.action === "ship")

@@ -179,7 +179,8 @@ export function reassign(
   owner: Pick<Checkpoint, "entry" | "topic">,
   { checkpoints, clock }: Pick<TailDeps, "checkpoints" | "clock">,
 ): void {
-  const isSelectedAgain = checkpoint.entry === EXCLUDED && owner.entry !== EXCLUDED;
+  const wasExcluded = checkpoint.entry === EXCLUDED || checkpoint.isInOtherSink === true;
+  const isSelectedAgain = wasExcluded && owner.entry !== EXCLUDED;
   const exclusion = isSelectedAgain && { excludedUntilMs: clock.wallMs() };
   commit(checkpoints, { checkpoint }, { kind: "reassigned", owner: { ...owner, ...exclusion } });
 }

@@ -45,7 +45,7 @@ export function blindSinceMs(path: {
   const mayBeTruncated = active?.seen === 0 || isWrittenUnwatched;
   if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
-  const starts = seen.map((one) => Math.max(lastAtPathMs(one), (one.excludedUntilMs ?? 0) - KERNEL_TICK_MS));
+  const starts = seen.map(successorsOwedFromMs);
   // Times from before the clock was set back don't count if there is a later one.
   const comparable = starts.filter((ms) => !isFuture(ms, path.nowMs));
   if (seen.length > 0)
@@ -116,6 +116,11 @@ export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): n
   const atMs = Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS;
   // If a file was seen long before its creation, the clock was set back in between.
   return isFuture(msOf(birthtimeNs), atMs) ? atMs : Math.max(atMs, msOf(birthtimeNs));
+}
+
+/** Like {@link lastAtPathMs}, but no file is owed that came and went while the log was excluded. */
+export function successorsOwedFromMs(checkpoint: Checkpoint): number {
+  return Math.max(lastAtPathMs(checkpoint), (checkpoint.excludedUntilMs ?? 0) - KERNEL_TICK_MS);
 }
 
 /** For finding a stream's copy. After the clock was set back, a copy may have any time, so only its bytes count. */

@@ -31,6 +31,7 @@ export function isIdle(checkpoint: Checkpoint, nowMs: number): boolean {
   if (Math.max(seen, doubted, statSize) > offset) return false;
   const observedAtMs = Math.max(leftAtMs ?? seenAtMs, excludedUntilMs ?? 0);
   const wasQuiet = writtenAtMs !== undefined && observedAtMs - writtenAtMs >= IDLE_MS;
-  if (!wasQuiet && observedAtMs !== excludedUntilMs) return false;
+  const isUnseenSinceExclusion = observedAtMs === excludedUntilMs;
+  if (!wasQuiet && !isUnseenSinceExclusion) return false;
   return nowMs - observedAtMs < UNOBSERVED_MAX_MS && !isFuture(observedAtMs, nowMs);
 }

@@ -216,6 +216,7 @@ export type StreamEvent =
   | { readonly kind: "closed"; readonly atPathMs: number | undefined; readonly isDeletedAndShipped: boolean }
   // From the agent's limits and its config.
   | { readonly kind: "reassigned"; readonly owner: Owner & Pick<Checkpoint, "excludedUntilMs"> }
+  | { readonly kind: "sinksChanged"; readonly isInOtherSink: boolean }
   /** `from: end` has skipped its start, but the entry was not new. Nothing of it has been sent. */
   | { readonly kind: "rewound" }
   /** The stream's deleted file is closed to free disk space. */
@@ -585,6 +586,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "reassigned":
       Object.assign(changes, event.owner);
+      return;
+
+    case "sinksChanged":
+      changes.isInOtherSink = event.isInOtherSink || undefined;
       return;
 
     case "rewound":

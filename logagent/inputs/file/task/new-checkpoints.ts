@@ -57,7 +57,10 @@ export function firstSample(
 
 export function createCheckpoint(
   sample: FirstSample &
-    Pick<Checkpoint, "reusedAtMs" | "leftAtMs" | "formerIds" | "withheldFrom" | "filteredBy">,
+    Pick<
+      Checkpoint,
+      "reusedAtMs" | "leftAtMs" | "excludedUntilMs" | "formerIds" | "withheldFrom" | "filteredBy"
+    >,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   const { path } = sample;
@@ -75,7 +78,7 @@ export function createSuccessor(
   { fd, identity }: { readonly fd: number; readonly identity: FileIdentity },
   context: SourceContext,
 ): Checkpoint {
-  const { path, seenAtMs, leftAtMs } = before;
+  const { path, seenAtMs, leftAtMs, excludedUntilMs } = before;
   // An earlier probe may have cached the old content.
   const file = { path, identity, probe: new Probe(fd) };
   const sample =
@@ -85,6 +88,7 @@ export function createSuccessor(
     {
       ...sample,
       ...(leftAtMs !== undefined && { leftAtMs }),
+      ...(excludedUntilMs !== undefined && { excludedUntilMs }),
       ...(hasEndedInPlace(before) && { reusedAtMs: sample.writtenAtMs }),
     },
     context,
