@@ -19,7 +19,6 @@ import type { SourceContext } from "../task/context.ts";
 import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
 import { giveUpOnMetadata, hasMetadataWaitExpired } from "../task/missing-metadata.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
-import { closeLeaving } from "../task/renamed-to-entry.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
@@ -33,6 +32,7 @@ import {
   yieldDescriptor,
 } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
+import { closeLeaving } from "./renamed-to-entry.ts";
 import { hasUnsettledWrite } from "./same-size-write.ts";
 import { type Shipping, shipFile } from "./ship.ts";
 

@@ -16,7 +16,7 @@ import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, NO_BYTES, wasChangedOffline } from "../../../state/checkpoints/checkpoint.ts";
 import { checkpointOfHeld, type HeldFile, type HeldFiles, isFinished } from "../registry/held-files.ts";
-import { holdOpenFile } from "../registry/hold-open-file.ts";
+import { holdOpenFile } from "../task/hold-open-file.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { adoptNameless } from "./open.ts";

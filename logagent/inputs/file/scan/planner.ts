@@ -9,6 +9,7 @@ import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { whyPolled } from "../discovery/watch-mode.ts";
+import { yieldToEarlierEntry } from "../reader/renamed-to-entry.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -28,7 +29,6 @@ import {
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
-import { yieldToEarlierEntry } from "../task/renamed-to-entry.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, applyUnshippedEnds, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";

@@ -2,11 +2,11 @@
 // is read. The task closes the file when its lines are acknowledged, and keeps a descriptor until the other task has opened it.
 
 import { isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
-import { closeFile } from "../reader/close.ts";
-import { holdOpenFile } from "../registry/hold-open-file.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import type { SourceContext } from "./context.ts";
-import type { Streams } from "./streams.ts";
+import type { SourceContext } from "../task/context.ts";
+import { holdOpenFile } from "../task/hold-open-file.ts";
+import type { Streams } from "../task/streams.ts";
+import { closeFile } from "./close.ts";
 
 /** Call this at a search, for a file that has left its path. Unlike the events, it also covers temporary names and polled entries. */
 export function yieldToEarlierEntry(file: OpenFile, streams: Streams): void {

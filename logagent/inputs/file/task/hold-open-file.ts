@@ -3,9 +3,9 @@
 import { fstatSync, openSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import type { TailDeps } from "../task/context.ts";
-import { checkpointOfHeld, type HeldFile, type HeldFiles, isFinished } from "./held-files.ts";
-import type { OpenFile } from "./open-file.ts";
+import { checkpointOfHeld, type HeldFile, type HeldFiles, isFinished } from "../registry/held-files.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import type { TailDeps } from "./context.ts";
 
 /** The caller checks that a descriptor is free. Does nothing if the file can't be opened again. */
 export function holdOpenFile(
