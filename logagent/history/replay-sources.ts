@@ -12,11 +12,11 @@ import { changingPartOf, isDate, sourceOfArchive } from "../../base/patterns/rot
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import type { FileRanges, Selection } from "../../conf/fleet/replay.ts";
+import { PathSelection } from "../files/path-selection.ts";
 import { statOf } from "../files/stat.ts";
 import { fileKeyOf, mayBeGrowing, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
-import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 import { previousDatedFile } from "./adjacent-files.ts";
 import { deliveredFiles } from "./delivered.ts";

@@ -5,6 +5,7 @@ import { type ByteRange, overlaps } from "../../base/byte-ranges.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
 import { withheldOf } from "../../conf/fleet/segment.ts";
+import { PathSelection } from "../files/path-selection.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import {
@@ -14,7 +15,6 @@ import {
   type WithheldFrom,
   withheldFromOf,
 } from "../state/checkpoints/checkpoint.ts";
-import { PathSelection } from "../state/checkpoints/path-selection.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { type FileSegment, LAG_MS } from "../state/deliveries/segment-codec.ts";
 import { eachSegment } from "./delivered.ts";

@@ -10,8 +10,8 @@ import {
   type WatermarkQuery,
   type WatermarkResponse,
 } from "../../../conf/fleet/watermark.ts";
+import { PathSelection } from "../../files/path-selection.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
-import { PathSelection } from "../../state/checkpoints/path-selection.ts";
 import type { GapItem } from "../../state/losses/ledger.ts";
 import type { LongRunningResponse } from "../queries/responder.ts";
 import { publishedGaps } from "./summary.ts";

@@ -95,7 +95,8 @@ for (const [glob, rotated] of [
     const shipped = await consumeAll({ brokers: fleet.brokers, topic });
     assert.deepEqual(shipped.map(textOf), numbered(0, 300));
     await fleet.keepOnly(topic, []);
-    assert.partialDeepStrictEqual(await host.verify("--repair"), { code: 0, repair: { records: 300 } });
+    const repaired = await host.verify("--repair", "--path", `${disk}/*`);
+    assert.partialDeepStrictEqual(repaired, { code: 0, repair: { records: 300 } });
     const placesOf = (records: ConsumedRecord[]) =>
       records.map(({ headers }) => `${headers.path} ${headers.pos}`).sort();
     assert.deepEqual(placesOf(await fleet.records(topic, 300)), placesOf(shipped));

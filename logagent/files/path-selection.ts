@@ -1,9 +1,10 @@
 import { dirname } from "node:path";
-import { memoize } from "../../../base/memoize.ts";
-import { pathMatcher } from "../../../conf/fleet/replay.ts";
-import type { Checkpoint } from "./checkpoint.ts";
-import type { CheckpointStore } from "./checkpoint-store.ts";
-import { logPathInFolder } from "./file-folder.ts";
+import { memoize } from "../../base/memoize.ts";
+import { pathMatcher } from "../../conf/fleet/replay.ts";
+import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
+import { logPathInFolder } from "../state/checkpoints/file-folder.ts";
+import { realPathOf } from "./stat.ts";
 
 type Checkpoints = Pick<CheckpointStore, "everNamed" | "ofPath" | "ofEntry">;
 
@@ -15,6 +16,7 @@ export class PathSelection {
   /** Goes only by the text of a path. */
   readonly matches: (path: string) => boolean;
   readonly #checkpoints: Checkpoints;
+  readonly #realFolderOf = memoize(realPathOf);
 
   /** Without a glob, it has all files. Throws CodedError "EGLOB". */
   constructor(glob: string | undefined, checkpoints: Checkpoints) {
@@ -22,23 +24,26 @@ export class PathSelection {
     this.#checkpoints = checkpoints;
   }
 
-  /** `path` is that of the file's log, and `folder` is where the file really is. That may be the log's `olddir`. */
+  /**
+   * `path` is that of the file's log, and `folder` is where the file was found, which may be the log's `olddir`. A directory that was no
+   * symlink then may be one now, as after a move to another disk.
+   */
   has({ path, folder }: Pick<Checkpoint, "path" | "folder">): boolean {
-    const folders = folder === undefined ? [] : [folder, dirname(folder)];
-    return this.matches(path) || folders.some((one) => this.matches(logPathInFolder({ path, folder: one })));
+    if (this.matches(path)) return true;
+    const found = folder === undefined ? [dirname(path)] : [folder, dirname(folder)];
+    return found.some((one) =>
+      this.matches(logPathInFolder({ path, folder: this.#realFolderOf(one) ?? one })),
+    );
   }
 
   /** `path` is the header of the records that have this file ID. */
   hasFile(id: string | undefined, path: string): boolean {
-    if (this.matches(path)) return true;
-    const checkpoint = id === undefined ? undefined : this.#checkpoints.everNamed(id);
-    return checkpoint !== undefined && this.has(checkpoint);
+    return this.matches(path) || this.has(this.#checkpoints.everNamed(id ?? "") ?? { path });
   }
 
   /** Whether it has any file of the log or the entry with this path, as of the first call for that path. */
   readonly hasAnyOf = memoize((path: string): boolean => {
-    const hasSome = (some: Iterable<Checkpoint>) =>
-      Iterator.from(some).some((one) => one.folder !== undefined && this.has(one));
+    const hasSome = (some: Iterable<Checkpoint>) => Iterator.from(some).some((one) => this.has(one));
     return (
       this.matches(path) ||
       hasSome(this.#checkpoints.ofPath(path)) ||
