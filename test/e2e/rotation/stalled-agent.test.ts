@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { closeSync, openSync, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { suite, type TestContext, test } from "node:test";
+import { inspect } from "../../../logagent/inputs/file/commands/inspect.ts";
 import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
 import { watchedFoldersMax } from "../../../logagent/inputs/file/discovery/watch-limits.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
@@ -766,6 +767,12 @@ suite("a change that takes a log from its sink is rolled back", () => {
           await agent.runWhileStopped(":");
           const owed = name === "excludePaths" ? ["1"] : days;
           assert.deepEqual([agent.lines(), agent.losses()], [["0", ...owed, "last"], []]);
+          const { entry, deps } = agent.tasks[0]!.source.streams.context;
+          await agent.tasks.pop()!.stop({ drain: false, signal: t.signal });
+          assert.deepEqual(
+            (await inspect(entry, deps)).missed.map(({ path }) => path),
+            [],
+          );
         });
 });
 

@@ -107,7 +107,9 @@ function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): R
     (earliestMs, checkpoint) => Math.min(earliestMs, lastAtPathMs(checkpoint)),
     Number.POSITIVE_INFINITY,
   );
+  const excludedUntilMs = checkpoints.reduce((ms, one) => Math.max(ms, one.excludedUntilMs ?? 0), 0);
   return (file) => {
+    if (msOf(file.stats.mtimeNs) < excludedUntilMs) return false;
     if (isCompressedName(file.path))
       return isCreatedSince(file, Math.max(sinceMs, archivesSinceMs), Number.POSITIVE_INFINITY);
     const createdMs = msOf(file.stats.birthtimeNs);
