@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { readsVolumes, withLinkedPaths } from "../../../../conf/collect/pod-volumes.ts";
@@ -15,6 +16,7 @@ import {
   type OwnFiles,
   peek,
 } from "../../../files/open.ts";
+import { hasFile } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
 import type { NamedFile } from "../../../files/times.ts";
 import { FlushSchedule } from "../../../outputs/flush-schedule.ts";
@@ -166,9 +168,14 @@ export class SourceContext {
     return { allow, own, mounts: scans.mounts, confine: this.confine };
   }
 
-  /** See {@link peek}. */
+  /** See {@link peek}. A live log that is open is not opened again, because `Overwrites` would take that for another program. */
   peek<T>(file: string | NamedFile, read: (file: OpenedFile) => T): T | undefined {
-    return peek(file, this.openLimits, read);
+    if (typeof file === "string") return peek(file, this.openLimits, read);
+    const open = this.deps.registry.fileOf(file.stats);
+    if (open?.stream.isActive !== true || !hasFile(file.path, file.stats))
+      return peek(file, this.openLimits, read);
+    const { fd, path = file.path } = open;
+    return unlessSystemError(() => read({ fd, path, stats: statOpenFile(fd) }));
   }
 
   /** Whether a plain file starts with these bytes. Undefined if it is unreadable. */

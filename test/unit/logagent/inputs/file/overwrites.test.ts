@@ -6,6 +6,7 @@ import {
   futimesSync,
   openSync,
   readFileSync,
+  statSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
@@ -13,12 +14,14 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openInotify } from "../../../../../logagent/files/inotify.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
+import type { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
+import { NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { opensBeforeTruncating } from "../../../../support/kernel.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** The loss records after `change` has run between two polls. `fd` is that of a program that keeps the log open. */
 async function lossesAfter(
-  change: (path: string, fd: number, wait: () => Promise<unknown>) => unknown,
+  change: (path: string, fd: number, wait: () => Promise<unknown>, context: SourceContext) => unknown,
   next = ["next"],
 ) {
   await using fixture = await SourceFixture.open({ openInotify });
@@ -31,7 +34,7 @@ async function lossesAfter(
   // The kernel's instance opens in real time.
   await openInotify().then((inotify) => inotify.close());
   await fixture.run(running, 2_000);
-  await change(path, fd, () => fixture.run(running, 6_000));
+  await change(path, fd, () => fixture.run(running, 6_000), running.context);
   await fixture.run(running, 20_000);
   await fixture.stop(running);
   await fixture.registry.shutDown();
@@ -55,6 +58,26 @@ suite("a job that overwrites a shipped log is no loss, if the kernel shows that"
       writeSync(fd, "next\n");
       readFileSync(path);
       closeSync(fd);
+    },
+    "if a search reads the log between its open and its write": (
+      path: string,
+      _fd: number,
+      _wait: unknown,
+      context: SourceContext,
+    ) => {
+      const fd = openSync(path, "w");
+      context.startsWith({ path, stats: statSync(path, { bigint: true }) }, NO_BYTES);
+      writeSync(fd, "next\n");
+      closeSync(fd);
+    },
+    "if a reader has kept the log open for a while": async (
+      path: string,
+      _fd: number,
+      wait: () => Promise<unknown>,
+    ) => {
+      readFileSync(openSync(path, "r"));
+      await wait();
+      job(path);
     },
     "if it is still running": (path: string) => writeSync(openSync(path, "w"), "next\n"),
   };
