@@ -130,15 +130,8 @@ export class Overwrites {
     if (!file.hasChanged()) watched.activity = "none";
   }
 
-  #isStale(watched: Watched): boolean {
-    return watched.activity === "opened" && this.#isLeftOpen(watched);
-  }
-
-  /** A reader that keeps the file open, such as `tail -f` or another sink's task, is like one that has opened it before the watch. */
-  #isLeftOpen({ activity, eventAtMs }: Watched): boolean {
-    return (
-      (activity === "opened" || activity === "read") && this.#drainedAtMs - eventAtMs > TRUNCATES_WITHIN_MS
-    );
+  #isStale({ activity, eventAtMs }: Watched): boolean {
+    return activity === "opened" && this.#drainedAtMs - eventAtMs > TRUNCATES_WITHIN_MS;
   }
 
   #drain(): void {
@@ -150,8 +143,7 @@ export class Overwrites {
       const watched = this.#byWatch.get(event.watch);
       if (watched === undefined) continue;
       const isLateWrite = event.cause === "write" && this.#isStale(watched);
-      const activity = event.cause === "open" && this.#isLeftOpen(watched) ? "none" : watched.activity;
-      const next = isLateWrite ? undefined : event.cause && NEXT[activity][event.cause];
+      const next = isLateWrite ? undefined : event.cause && NEXT[watched.activity][event.cause];
       watched.activity = next ?? "unknown";
       watched.eventAtMs = this.#drainedAtMs;
     }

@@ -70,15 +70,6 @@ suite("a job that overwrites a shipped log is no loss, if the kernel shows that"
       writeSync(fd, "next\n");
       closeSync(fd);
     },
-    "if a reader has kept the log open for a while": async (
-      path: string,
-      _fd: number,
-      wait: () => Promise<unknown>,
-    ) => {
-      readFileSync(openSync(path, "r"));
-      await wait();
-      job(path);
-    },
     "if it is still running": (path: string) => writeSync(openSync(path, "w"), "next\n"),
   };
   for (const [name, change] of Object.entries(cases))
@@ -156,6 +147,19 @@ suite("an overwrite is a possible loss", () => {
       writeSync(fd, "unread\n");
       ftruncateSync(fd);
       writeSync(fd, "next\n");
+    },
+    "if a tool that has opened it long ago does it after another open": async (
+      path: string,
+      _fd: number,
+      wait: () => Promise<unknown>,
+    ) => {
+      const tool = openSync(path, "r+");
+      await wait();
+      const program = openSync(path, "a");
+      writeSync(program, "unread\n");
+      ftruncateSync(tool);
+      writeSync(program, "next\n");
+      for (const fd of [tool, program]) closeSync(fd);
     },
     "if another program reads the log between the job's open and its write, which looks like the next case": (
       path: string,
