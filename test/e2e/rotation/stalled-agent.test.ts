@@ -817,6 +817,26 @@ for (const name of ["r.tmp", "r.part"])
       });
   });
 
+for (const end of ["rm r.log", "gzip r.log", "mv r.log r.log.1"])
+  test(`a catch-all's r.tmp becomes an earlier entry's r.log in an outage, and ${end} follows`, async (t) => {
+    const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+    const entries = [{ path: "*.log", topic: "own", redact }, { path: "*" }];
+    const agent = await start(t, { entries, held: new HeldFiles() });
+    agent.sink.autoAck = false;
+    for (const command of [
+      "echo 0 > r.tmp",
+      "mv r.tmp r.log",
+      "echo password=1 >> r.log",
+      end,
+      "echo 2 > r.log",
+    ])
+      await agent.run(`sleep 0.03; ${command}`);
+    agent.sink.autoAck = true;
+    agent.sink.ackAll();
+    await agent.run(":", { polls: 80 });
+    assert.deepEqual([agent.lines("t"), agent.lines("own"), agent.losses()], [["0"], ["***", "2"], []]);
+  });
+
 test("a catch-all doesn't catch up on the files that a removed entry has shipped to another sink", async (t) => {
   const redact = [{ pattern: "password=\\S+", replacement: "***" }];
   const entries: NonNullable<Setup["entries"]>[number][] = [{ path: "a.log", redact }, { path: "*.log" }];

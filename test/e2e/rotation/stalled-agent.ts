@@ -85,6 +85,7 @@ export async function start(
     watcher,
     owners: fixture.owners,
     clock: fixture.clock,
+    sink: fixture.sink,
     /** Lets time pass in which the agent reads events, but is too busy to scan. */
     runWhileBusy(command: string, ms: number) {
       exec(command);

@@ -8,38 +8,36 @@ import { holdOpenFile } from "../task/hold-open-file.ts";
 import type { Streams } from "../task/streams.ts";
 import { closeFile } from "./close.ts";
 
-/** Call this at a search, for a file that has left its path. Unlike the events, it also covers temporary names and polled entries. */
+/**
+ * Gives a catch-all's file to the earlier entry whose log it has become, and gives it that path, after which its copies will be named.
+ * Call this at a search, for a file that has left its path. Unlike the events, it also covers temporary names and polled entries.
+ */
 export function yieldToEarlierEntry(file: OpenFile, streams: Streams): void {
   const { context } = streams;
   const { owners } = context.deps;
   const { checkpoint } = file;
-  if (owners.entryCount < 2 || checkpoint.entry !== context.entry.path) return;
+  if (owners.entryCount < 2 || !context.matches(checkpoint.path)) return;
   const { path } = file;
-  const entry =
-    path !== undefined && isLogOfEarlierEntry(path, checkpoint.path, context) && owners.ownerOf(path);
-  if (entry) streams.dispatch(checkpoint, { kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
+  if (path === undefined || !isLogOfEarlierEntry(path, checkpoint.path, context)) return;
+  const [entry, [logPath]] = [owners.ownerOf(path), owners.claimedAliasesOf(path)];
+  if (entry === undefined || logPath === undefined) return;
+  streams.dispatch(checkpoint, { kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
+  streams.dispatch(checkpoint, { kind: "pathReplaced", path: logPath });
+  streams.noteDirectory(checkpoint, path);
 }
 
-/** Closes a file that the task no longer ships. */
+/** Closes a file that the task no longer ships. If it was renamed to its new entry's path, a descriptor is kept for that entry. */
 export function closeLeaving(file: OpenFile, streams: Streams): void {
-  const { context } = streams;
-  const { owners, held, registry } = context.deps;
-  const { checkpoint, path } = file;
+  const { deps } = streams.context;
+  const { owners, held, registry } = deps;
+  const { checkpoint, path, stream } = file;
   const { entry, topic } = checkpoint;
   const [logPath] = path === undefined ? [] : owners.claimedAliasesOf(path);
   const isRenamed =
-    logPath !== undefined && owners.ownerOf(logPath) === entry && owners.ownerOf(checkpoint.path) !== entry;
+    logPath !== undefined && owners.ownerOf(logPath) === entry && owners.ownerOf(stream.logPath) !== entry;
   if (isRenamed && held !== undefined && !held.has(checkpoint) && registry.descriptors.free > 0)
-    holdOpenFile(
-      file,
-      { logPath, owner: { entry, topic }, hadCheckpoint: "regular" },
-      { ...context.deps, held },
-    );
+    holdOpenFile(file, { logPath, owner: { entry, topic }, hadCheckpoint: "regular" }, { ...deps, held });
   closeFile(file, streams);
-  if (!isRenamed || !isLogOfEarlierEntry(logPath, checkpoint.path, context)) return;
-  // Its copies and archives will be named after its new path.
-  streams.dispatch(checkpoint, { kind: "pathReplaced", path: logPath });
-  streams.noteDirectory(checkpoint, path);
 }
 
 /** Whether the task's entry is a catch-all, and `path` is another log than `log`, as `pay.log` is for `pay.tmp`. */
