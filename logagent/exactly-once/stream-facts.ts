@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { unlessSystemError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { isNamedAfter } from "../../base/patterns/rotated-names.ts";
+import { folderOf } from "../files/file-folder.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
 import { isAtItsPath, statOf } from "../files/stat.ts";
@@ -19,7 +20,6 @@ import {
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
-import { folderOf } from "../state/checkpoints/file-folder.ts";
 
 export type HeldFiles = Pick<FileRegistry, "forEachHeld" | "buffer">;
 

@@ -155,6 +155,11 @@ export class MountTable {
     return this.#parents.has(real) ? "contains a mount point" : undefined;
   }
 
+  /** Like `realPathOf`, but a path that leads to a refused mount is left as it is, because following it may hang. */
+  safeRealPath(path: string): string | undefined {
+    return this.refusalBehind(path) === undefined ? realPathOf(path) : path;
+  }
+
   /** The real path of a symlink, or the path that a dangling one names. Undefined if the path is not a symlink, or is refused. */
   linkTarget(path: string): string | undefined {
     const target = this.refusalBehind(path) === undefined ? targetOf(path) : undefined;

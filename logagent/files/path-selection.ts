@@ -3,8 +3,8 @@ import { memoize } from "../../base/memoize.ts";
 import { pathMatcher } from "../../conf/fleet/replay.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
-import { logPathInFolder } from "../state/checkpoints/file-folder.ts";
-import { realPathOf } from "./stat.ts";
+import { folderOf, logPathInFolder, mayBeInOlddir } from "./file-folder.ts";
+import type { MountTable } from "./mounts.ts";
 
 type Checkpoints = Pick<CheckpointStore, "everNamed" | "ofPath" | "ofEntry">;
 
@@ -16,24 +16,28 @@ export class PathSelection {
   /** Goes only by the text of a path. */
   readonly matches: (path: string) => boolean;
   readonly #checkpoints: Checkpoints;
-  readonly #realFolderOf = memoize(realPathOf);
+  readonly #realFolderOf: (folder: string) => string | undefined;
 
   /** Without a glob, it has all files. Throws CodedError "EGLOB". */
-  constructor(glob: string | undefined, checkpoints: Checkpoints) {
+  constructor(
+    glob: string | undefined,
+    { checkpoints, mounts }: { readonly checkpoints: Checkpoints; readonly mounts: MountTable },
+  ) {
     this.matches = glob === undefined ? () => true : memoize(pathMatcher(glob));
     this.#checkpoints = checkpoints;
+    this.#realFolderOf = memoize((folder: string) => mounts.safeRealPath(folder));
   }
 
   /**
    * `path` is that of the file's log, and `folder` is where the file was found, which may be the log's `olddir`. A directory that was no
    * symlink then may be one now, as after a move to another disk.
    */
-  has({ path, folder }: Pick<Checkpoint, "path" | "folder">): boolean {
-    if (this.matches(path)) return true;
-    const found = folder === undefined ? [dirname(path)] : [folder, dirname(folder)];
-    return found.some((one) =>
-      this.matches(logPathInFolder({ path, folder: this.#realFolderOf(one) ?? one })),
-    );
+  has(file: Pick<Checkpoint, "path" | "folder">): boolean {
+    const { path } = file;
+    const matchesIn = (folder: string) => this.matches(logPathInFolder({ path, folder }));
+    const isLogIn = (folder: string) => matchesIn(folder) || matchesIn(this.#realFolderOf(folder) ?? folder);
+    if (this.matches(path) || isLogIn(folderOf(file))) return true;
+    return file.folder !== undefined && isLogIn(dirname(file.folder)) && mayBeInOlddir(file);
   }
 
   /** `path` is the header of the records that have this file ID. */

@@ -33,7 +33,7 @@ export async function deliveredFiles(
   options: Abortable,
 ): Promise<Delivered> {
   const { sinceMs, untilMs, after = "", clusterId } = selection;
-  const wanted = new PathSelection(selection.path, runtime.checkpoints);
+  const wanted = new PathSelection(selection.path, runtime);
   const files = new Map<string, DeliveredFile>();
   const fileOf = (id: string, path: string) =>
     getOrCompute(files, id, () => ({ id, path, segments: [], losses: [] }));

@@ -149,7 +149,7 @@ export async function* timeSources(selection: Selection, options: Search): Async
     ...options,
     selection,
     goal,
-    wanted: new PathSelection(selection.path, runtime.checkpoints),
+    wanted: new PathSelection(selection.path, runtime),
     examined: new Set(options.finished),
     handled: new Map(),
     oldestMs: new Map(),

@@ -139,8 +139,9 @@ async function deliveries(
 }
 
 /** Whether a selection's `path` fits a known log, or one that an entry may yet find. */
-function mayHaveLogAt({ checkpoints, scanned }: SinkRuntime, path: string): boolean {
-  const wanted = new PathSelection(path, checkpoints);
+function mayHaveLogAt(runtime: SinkRuntime, path: string): boolean {
+  const { checkpoints, scanned } = runtime;
+  const wanted = new PathSelection(path, runtime);
   const isLiteral = compileGlob(path, { dot: true }).every((glob) => glob.isLiteral);
   const mayMatch = (entry: string) => wanted.matches(entry) || (!isLiteral && mayOverlap(entry, path));
   return (

@@ -58,7 +58,7 @@ export async function readWithheldHistory(
   options: Abortable,
 ): Promise<WithheldHistory> {
   const histories = new Map<string, IdHistory>();
-  const wanted = new PathSelection(selection.path, runtime.checkpoints);
+  const wanted = new PathSelection(selection.path, runtime);
   const snapshot = () => {
     runtime.deliveries?.closeSegments();
     for (const checkpoint of runtime.checkpoints.all())

@@ -4,6 +4,7 @@ import { isFileEntry } from "../../conf/collect/entry.ts";
 import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-names.ts";
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
+import type { MountTable } from "../files/mounts.ts";
 import { compileAllowList } from "../files/open.ts";
 import {
   abandonHeldFiles,
@@ -55,6 +56,7 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly ledger: Ledger;
   readonly shipperOf: PathOwners["shipperOf"];
   readonly folders: Folders;
+  readonly mounts: MountTable;
   /** See `TailDeps`. */
   readonly scanned: ReadonlyMap<string, SourceContext>;
   /** Transaction errors are shown only for topics of exactly-once tasks. */
@@ -163,6 +165,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     ledger: deps.ledger,
     shipperOf: (checkpoint) => owners.shipperOf(checkpoint),
     folders: scans.folders,
+    mounts: scans.mounts,
     scanned,
     sink,
     exactlyOnce,

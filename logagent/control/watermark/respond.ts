@@ -29,7 +29,7 @@ interface Sourced {
 
 interface Deps {
   readonly writer: Pick<WatermarkWriter, "watermarks" | "ledger" | "reported">;
-  readonly sinks: readonly Pick<SinkRuntime, "name" | "checkpoints">[];
+  readonly sinks: readonly Pick<SinkRuntime, "name" | "checkpoints" | "mounts">[];
   readonly clock: Clock;
 }
 
@@ -85,7 +85,7 @@ function widenedBySkew(query: WatermarkQuery, aheadMs: number): WatermarkQuery {
 
 function sourceFilter({ files }: WatermarkQuery, sinks: Deps["sinks"]): (one: Sourced) => boolean {
   const sink = sinks.find(({ name }) => name === files?.sink);
-  const wanted = sink && new PathSelection(files?.path, sink.checkpoints);
+  const wanted = sink && new PathSelection(files?.path, sink);
   return ({ source }) => {
     if (files === undefined || source === undefined) return true;
     const { path, kind, stream } = source;

@@ -8,6 +8,7 @@ import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
 import type { Digest } from "../../../files/digest.ts";
+import { logPathInFolder } from "../../../files/file-folder.ts";
 import { hashOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
@@ -26,7 +27,6 @@ import {
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { logPathInFolder } from "../../../state/checkpoints/file-folder.ts";
 import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -511,7 +511,8 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
     // An `app.log.1` from before its entry has that path, and `app.log.2.gz` isn't named after it.
     const wasRotatedEarlier = () =>
-      (checkpoint.writtenAtMs ?? 0) <= (checkpoints.appliedAtMs(checkpoint.entry) ?? 0) &&
+      checkpoint.birthtimeNs !== 0n &&
+      Math.floor(msOf(checkpoint.birthtimeNs)) <= (checkpoints.appliedAtMs(checkpoint.entry) ?? 0) &&
       likelyActivePaths(path).some((log) => checkpoints.hasPath(log));
     // A catch-all entry doesn't search for the archives of another entry's log.
     const mayHaveArchive = () =>

@@ -11,11 +11,11 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
 import { readsVolumes } from "../../../../conf/collect/pod-volumes.ts";
+import { folderOf, mayBeInOlddir } from "../../../files/file-folder.ts";
 import { findFiles, possibleLinks } from "../../../files/glob-walk.ts";
 import type { MountTable } from "../../../files/mounts.ts";
-import { linkChangedAtMs, realPathOf, statOf } from "../../../files/stat.ts";
+import { linkChangedAtMs } from "../../../files/stat.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { folderOf } from "../../../state/checkpoints/file-folder.ts";
 import { EXCLUDED, type OwnerConfig } from "../discovery/owners.ts";
 import { commit } from "../registry/commit.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
@@ -32,9 +32,7 @@ type Deps = Pick<TailDeps, "owners" | "clock" | "scans">;
 /** Resolves each directory once, so an instance serves one scan or one config change. */
 export class LinkedPaths {
   readonly #deps: Deps;
-  readonly #realFolderOf = memoize((folder: string) =>
-    this.#deps.scans.mounts.refusalBehind(folder) === undefined ? realPathOf(folder) : folder,
-  );
+  readonly #realFolderOf = memoize((folder: string) => this.#deps.scans.mounts.safeRealPath(folder));
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -236,10 +234,9 @@ function hasOneFolder({ segments }: Glob): boolean {
 }
 
 /** The link may also have pointed to other directories. Their logs may belong to other entries, with other redaction rules. */
-function isOfLogIn(folder: string, { path, folder: own = dirname(path) }: Checkpoint): boolean {
-  if (own === folder) return true;
-  // An `olddir` has no file with the log's own name.
-  return dirname(own) === folder && statOf(join(own, basename(path))) === undefined;
+function isOfLogIn(folder: string, checkpoint: Checkpoint): boolean {
+  const own = folderOf(checkpoint);
+  return own === folder || (dirname(own) === folder && mayBeInOlddir(checkpoint));
 }
 
 function move(checkpoint: Checkpoint, path: string, streams: Streams): void {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
@@ -120,10 +120,15 @@ for (const [glob, nameOf] of [
     renameSync(log.path, first);
     log.write(100);
     await log.collect({ path: log.fixture.path(glob), sample: [{ oneIn: 10 }] });
+    // The program has not reopened its log yet.
+    await setTimeout(20);
+    log.write(1, undefined, first);
     await log.tick(70_000);
     renameSync(first, second);
     renameSync(log.path, first);
-    execFileSync("gzip", [second]);
+    writeFileSync(`${second}.gz`, gzipSync(readFileSync(second)));
+    utimesSync(`${second}.gz`, new Date(), statSync(second).mtime);
+    rmSync(second);
     log.write(100);
     for (let search = 0; search < 3; search += 1) await log.tick(70_000);
     const { lines, problems } = await log.replay();
@@ -151,6 +156,25 @@ for (const isRotatedFirst of [true, false])
       upTo(20),
     );
   });
+
+test("a release's path selects its log after that has moved, and the parent directory's path doesn't", async () => {
+  await using log = await openLog();
+  const { fixture } = log;
+  const link = (name: string, target: string) => symlinkSync(target, fixture.path(name));
+  log.write(10);
+  for (const release of ["v7", "v8"]) mkdirSync(fixture.path(release));
+  renameSync(log.path, fixture.path("v7/a.log"));
+  link("current", "v7");
+  await log.collect({ path: fixture.path("current/*.log") });
+  const count = async (path: string) => (await log.replay({ ...ALL, path: fixture.path(path) })).lines.length;
+  assert.equal(await count("a.log"), 0);
+  rmSync(fixture.path("current"));
+  link("current", "v8");
+  await log.tick(70_000);
+  renameSync(fixture.path("v7"), fixture.path("moved"));
+  link("v7", "moved");
+  assert.deepEqual([await count("v7/a.log"), await count("moved/a.log")], [10, 10]);
+});
 
 test("a worker's deleted log leaves no checkpoint", async () => {
   await using log = await openLog(1_000);

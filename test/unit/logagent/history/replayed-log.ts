@@ -51,12 +51,12 @@ export async function openLog(agoMs = 0) {
       deliveries = await openDeliveries(false);
       deliveries.selections.idOf = () => hash("sha256", text, "base64url").slice(0, 12);
     },
-    write(count: number, start = new Date(clock.wallMs()).toISOString()) {
+    write(count: number, start = new Date(clock.wallMs()).toISOString(), file = path) {
       const lines = Array.from({ length: count }, (_, n) =>
         `${start} n=${written.length + n} `.padEnd(99, "."),
       );
       written.push(...lines);
-      appendFileSync(path, `${lines.join("\n")}\n`);
+      appendFileSync(file, `${lines.join("\n")}\n`);
     },
     async collect(rules: Partial<FileEntry>) {
       if (running !== undefined) await fixture.stop(running);
@@ -138,6 +138,7 @@ export async function openLog(agoMs = 0) {
         runtime: {
           ledger: new Ledger(),
           name: "default",
+          mounts: fixture.deps.scans.mounts,
           scanned,
           checkpoints,
           deliveries,

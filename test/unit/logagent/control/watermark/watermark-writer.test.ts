@@ -10,6 +10,7 @@ import { respondToWatermarkQuery } from "../../../../../logagent/control/waterma
 import { limitedTopics, publishedGaps } from "../../../../../logagent/control/watermark/summary.ts";
 import { watermarkFile } from "../../../../../logagent/control/watermark/watermark-file.ts";
 import { WatermarkWriter } from "../../../../../logagent/control/watermark/watermark-writer.ts";
+import { MountTable } from "../../../../../logagent/files/mounts.ts";
 import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
 import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
 import type { MissingLines } from "../../../../../logagent/inputs/missing-lines.ts";
@@ -96,7 +97,13 @@ function hostFixture(t: TestContext, fields: object = {}) {
       const query = { sinceMs: 0, untilMs: clock.wallMs(), askedAtMs: clock.wallMs(), spreadMs: 0, ...more };
       const response = respondToWatermarkQuery(query, {
         writer,
-        sinks: [{ name: sink.name, checkpoints: host.checkpoints as never }],
+        sinks: [
+          {
+            name: sink.name,
+            checkpoints: host.checkpoints as never,
+            mounts: new MountTable({ allowsNetwork: false }),
+          },
+        ],
         clock,
       }).run(NEVER);
       await clock.advance(3_000);
