@@ -30,28 +30,6 @@ suite("not yet true: verify and replay know what was delivered", () => {
       ops: [{ op: "append", lines: 110 }, poll, { op: "reject" }, { op: "change rules" }],
     },
   );
-  knownFault(
-    "if a file that was first matched under a rotated name is compressed and rotated again",
-    "a withheld line is replayed while its file exists",
-    "The archive is named after the log, and not after the file's first path. The replay fails and names the file.",
-    {
-      glob: "*.log*",
-      format: "multiline",
-      rules: { oneIn: 5 },
-      barriers: "urgent",
-      ops: [
-        { op: "append", log: "b.log" },
-        { op: "rotate", log: "b.log" },
-        { op: "rotate", log: "b.log" },
-        poll,
-        { op: "delete", log: "b.log" },
-        { op: "create", log: "b.log" },
-        poll,
-        { op: "compress", file: 2 },
-        { op: "rotate", log: "b.log" },
-      ],
-    },
-  );
 });
 
 suite("not yet true: no secret is in Kafka", () => {

@@ -476,3 +476,22 @@ test("a log that leaves the watched directories does not mask its earlier copy",
     inotify: { wakes: "after the poll" },
     ops: [poll, append, { op: "copytruncate" }, { op: "rename", to: "far/away/moved-56x" }],
   }));
+
+test("a file that was first matched under a rotated name is replayed after it is compressed and rotated again", () =>
+  assertHolds({
+    glob: "*.log*",
+    format: "multiline",
+    rules: { oneIn: 5 },
+    barriers: "urgent",
+    ops: [
+      { op: "append", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+      poll,
+      { op: "delete", log: "b.log" },
+      { op: "create", log: "b.log" },
+      poll,
+      { op: "compress", file: 2 },
+      { op: "rotate", log: "b.log" },
+    ],
+  }));
