@@ -115,7 +115,8 @@ for (const release of releasesFrom("c2aeb5a5")) {
     await eventually(() => assert.equal(host.received().at(-1), "app 4100"), PATIENT);
     const intact = [lines("app", 2_001, 2_398), lines("app", 2_855, 3_455), lines("app", 3_912, 4_100)];
     assert.deepEqual(host.received(), linesOf(intact.join("")));
-    assert.equal(linesOf(host.read("data/checkpoints/losses.jsonl")).length, damaged.length);
+    const losses = () => linesOf(host.read("data/checkpoints/losses.jsonl"));
+    await eventually(() => assert.equal(losses().length, damaged.length), PATIENT);
   });
 
   suite(`the watermarks of ${release}`, () => {
