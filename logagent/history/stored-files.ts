@@ -244,12 +244,11 @@ export async function findStored(
   const context = contextOfFile(files, wanted);
   if (context === undefined) return undefined;
   const { checkpoints } = files;
-  const hasId = (one: Checkpoint) =>
-    one.formerIds?.some(({ id }) => id === wanted.id) ?? one.copyOf === wanted.id;
-  const copies = [...checkpoints.ofEntry(context.entry.path)].filter(hasId);
-  const checkpoint = checkpoints.everNamed(wanted.id) ?? copies[0];
+  const hasId = (one: Checkpoint) => idRangesOf(one).some(({ id }) => id === wanted.id);
+  const withId = [...checkpoints.ofEntry(context.entry.path)].filter(hasId);
+  const checkpoint = checkpoints.everNamed(wanted.id) ?? withId[0];
   if (checkpoint === undefined) return undefined;
-  const paths = new Set([checkpoint, ...copies].map(({ path }) => path));
+  const paths = new Set([checkpoint, ...withId].map(({ path }) => path));
   // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
   for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
     const candidates = await listCandidates(context, (path) => paths.has(path), options);
