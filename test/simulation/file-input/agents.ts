@@ -84,7 +84,7 @@ export abstract class Agents {
     this.setDiskFull(this.#isDiskFull);
     if (this.entry !== undefined) return;
     if (this.dataDisk.owner !== this.#sender.ip) await this.#renewIds(this.current);
-    const { glob, from, format, isContainer, archives } = settings;
+    const { glob, from, format, isContainer, archives, ignoreOlderThanSeconds } = settings;
     this.entry = {
       path: world.path(glob),
       topic: this.#topic,
@@ -92,6 +92,7 @@ export abstract class Agents {
       format,
       isContainer,
       archives,
+      ignoreOlderThanSeconds,
       rules: this.#rules,
     };
     await this.addEntry(this.entry);

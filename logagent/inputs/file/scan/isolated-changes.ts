@@ -20,8 +20,11 @@ export async function needsSearch(
   streams: Streams,
 ): Promise<boolean> {
   const { matches } = known;
-  const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
-    streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
+  const hasChanged = ({ key, checkpoint, place }: ScanResult) => {
+    const { isActive, ignoredAs } = streams.find(key, checkpoint) ?? {};
+    if (place.kind !== "live") return isActive !== false;
+    return isActive !== true || (ignoredAs !== undefined && ignoredAs.mtimeNs !== place.stats.mtimeNs);
+  };
   const isMissing = ({ key, isMatched, state }: Stream) =>
     (isMatched || state === "queued") && !matches.has(key);
   const found = [...matches.values().filter(hasChanged)];

@@ -410,9 +410,11 @@ export class ScanPlanner {
     });
     if (sinceMs === undefined) return undefined;
     // The first file of a path may be older than its entry, and have been hidden by an unreadable directory.
+    // A copy with just the size of an ignored file has no new lines.
     if (checkpoints.length === 0)
       return (file) =>
-        isCreatedSince(file, sinceMs, nowMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS;
+        file.stats.size !== stream?.ignoredAs?.size &&
+        (isCreatedSince(file, sinceMs, nowMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS);
     const mayBeOfActive = (file: NamedFile) =>
       active?.checkpoint !== undefined &&
       msOf(file.stats.birthtimeNs) >= sinceMs &&

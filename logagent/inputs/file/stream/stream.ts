@@ -65,6 +65,8 @@ export class Stream {
   age: Age = UNKNOWN_AGE;
   /** Set if the file existed before an entry with `from: end`, and has no checkpoint yet: its size at that time. */
   skipTo: number | undefined;
+  /** Its file as of the last scan, if `ignoreOlderThanSeconds` skips it. It has no checkpoint that would show a truncation. */
+  ignoredAs: FileStamp | undefined;
   /** The stream's path now belongs to another entry. The file is closed once its lines are acknowledged. */
   isLeaving = false;
   /** Why it is queued, if not for acknowledgments or an older stream. See `Streams.hasSlotFor` for slots. */

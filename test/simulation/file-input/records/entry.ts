@@ -5,7 +5,7 @@ import type { LogEvent } from "./events.ts";
 
 export interface ModelEntry
   extends Pick<FileEntry, "path" | "topic" | "from">,
-    Partial<Pick<Settings, "format" | "isContainer" | "rules" | "archives">> {}
+    Partial<Pick<Settings, "format" | "isContainer" | "rules" | "archives" | "ignoreOlderThanSeconds">> {}
 
 const ERRORS_TOPIC = "errors";
 const TEXT_PATTERN = "^(?P<time>\\S+) (?P<level>\\w+) (?P<message>(?s:.*))$";
@@ -21,6 +21,7 @@ export function configOf(entry: ModelEntry, delivery?: Settings["delivery"]): Fi
     ...{ path, topic, from },
     ...(delivery && { delivery }),
     ...(entry.archives && { archives: true }),
+    ...(entry.ignoreOlderThanSeconds && { ignoreOlderThanSeconds: entry.ignoreOlderThanSeconds }),
     ...(isContainer && { container: "cri" }),
     ...(format === "multiline" && { multiline: { continuation: "^ " } }),
     ...(isParsed && { parse: format === "json" ? { preset: "json" } : { pattern: TEXT_PATTERN } }),

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { append, copytruncate, poll, rotate, start, stop } from "./scenario-test.ts";
+import { report } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const ignored = [stop, append, { op: "wait", ms: 120_000 } as const, start, poll, poll];
+
+suite("a log that ignoreOlderThanSeconds skips is shipped if it is written and rotated between two scans", () => {
+  for (const rotation of [copytruncate, rotate])
+    for (const settings of [{}, { inotify: {} }, { isWide: true }, { delivery: "exactly-once" } as const])
+      test(`${rotation.op}, with ${JSON.stringify(settings)}`, async () => {
+        const ops = [...ignored, append, rotation, poll, append, poll];
+        const outcome = await simulate({ ...settings, ignoreOlderThanSeconds: 60, ops });
+        const result = [outcome.violation, outcome.values.length, outcome.losses];
+        assert.deepEqual(result, [undefined, 3, 0], report(outcome));
+      });
+});
