@@ -142,11 +142,11 @@ export abstract class Agents {
   }
 
   async removeEntry(): Promise<void> {
-    const { entry } = this;
-    const kept =
-      entry !== undefined && this.options.history.settings.removesOnlySink ? this.#configOf(entry) : [];
-    const elsewhere = kept.map((one) => ({ ...one, sinks: ["other"] }));
-    await this.ending((life) => life.apply(elsewhere, this.#sender));
+    const { removesBy } = this.options.history.settings;
+    const kept = this.entry !== undefined && removesBy !== undefined ? this.#configOf(this.entry) : [];
+    const change = removesBy === "sink" ? { sinks: ["other"] } : { excludePaths: ["/**"] };
+    const idle = kept.map((one) => ({ ...one, ...change }));
+    await this.ending((life) => life.apply(idle, this.#sender));
     this.entry = undefined;
   }
 

@@ -118,7 +118,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
 export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";
   const scenario = flatMapOperations(scenarioOf(seed, delivery), (op) => (isOrdinary(op) ? [op] : []));
-  return { ...scenario, hasBirthTimes: true, ...(seed % 3 === 0 && { removesOnlySink: true }) };
+  return { ...scenario, hasBirthTimes: true, ...(seed % 3 === 0 && { removesBy: "sink" }) };
 }
 
 export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
@@ -161,6 +161,27 @@ export function linkedScenarioOf(seed: number, delivery: Settings["delivery"]): 
     const inotify = seed % 2 === 1 && { inotify: {} };
     return { ...scenario, ...inotify, glob: `{${SYMLINK},app/*.txt}`, firstEntry: SYMLINK };
   }
+}
+
+/**
+ * An ordinary, supported scenario in which the entry excludes all its files for a while. Only a log that stays at its path is owed
+ * afterwards, so the agent scans before and after, and programs only append meanwhile.
+ */
+export function excludedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = withinSupportedConditions(ordinaryScenarioOf(seed, delivery));
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  const appends = scenario.ops.filter(({ op }) => op === "append");
+  const scanned: Operation[] = [{ op: "start" }, { op: "poll", ms: 20_000 }, { op: "poll" }, { op: "poll" }];
+  const ops = scenario.ops.flatMap((op): Operation[] => {
+    if (op.op === "change rules" || op.op === "change topic") return [...scanned, op];
+    if (op.op !== "remove entry" && !rng.chance(0.05)) return [op];
+    const meanwhile = [...appends, { op: "stop" } as const, { op: "crash" } as const].filter(() =>
+      rng.chance(0.2),
+    );
+    const exclusion: Operation[] = [...scanned, { op: "remove entry" }, ...meanwhile, ...scanned];
+    return op.op === "remove entry" ? exclusion : [op, ...exclusion];
+  });
+  return { ...scenario, ...(seed % 2 === 1 && { inotify: {} }), removesBy: "exclusion", ops };
 }
 
 /** The supported scenario of a seed with inotify, a few short-lived logs that only its events reveal, and some `touch`. */

@@ -3,6 +3,7 @@ import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/ru
 import { invariantOf } from "../../support/simulation/violation.ts";
 import {
   catchAllScenarioOf,
+  excludedScenarioOf,
   extensionScenarioOf,
   idleScenarioOf,
   jobScenarioOf,
@@ -50,6 +51,8 @@ const { values } = parseArgs({
     "catch-all": { type: "boolean", default: false },
     /** The same for the targets of another entry's symlink. */
     linked: { type: "boolean", default: false },
+    /** Ordinary histories in which the entry excludes its files for a while. */
+    excluded: { type: "boolean", default: false },
     /** Ordinary histories in which a job overwrites its log during an outage. */
     jobs: { type: "boolean", default: false },
     /** Ordinary histories with names such as `a.0.log`, as logrotate's `extension` makes. */
@@ -65,6 +68,7 @@ const VARIANTS = {
   watched: watchedScenarioOf,
   "catch-all": catchAllScenarioOf,
   linked: linkedScenarioOf,
+  excluded: excludedScenarioOf,
   jobs: jobScenarioOf,
   extension: extensionScenarioOf,
   scripted: scriptedScenarioOf,

@@ -10,8 +10,8 @@ export interface Settings {
   readonly from: "beginning" | "end";
   /** An earlier entry with the same options has this log, so the other one is a catch-all. Together they owe the same. */
   readonly firstEntry?: string;
-  /** "remove entry" leaves the entry in the config, and gives it another sink. */
-  readonly removesOnlySink?: true;
+  /** "remove entry" leaves the entry in the config, and gives it another sink or excludes all its files. */
+  readonly removesBy?: "sink" | "exclusion";
   /** The entry has `archives`. No seed sets it. */
   readonly archives?: true | undefined;
   /** The entry has this option. The oracle does not know it, so each old log must be written again. No seed sets it. */

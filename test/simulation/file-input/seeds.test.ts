@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import {
+  excludedScenarioOf,
   extensionScenarioOf,
   ordinaryScenarioOf,
   scenarioOf,
@@ -24,6 +25,7 @@ const VARIANTS = [
   ["--supported", supportedScenarioOf, 50],
   ["--watched", watchedScenarioOf, seedCount({ ci: 50, all: 100 })],
   ["--extension", extensionScenarioOf, seedCount({ ci: 50, all: 100 })],
+  ["--excluded", excludedScenarioOf, seedCount({ ci: 20, all: 50 })],
 ] as const;
 /** A run proves something only if this much happens per seed, on average. */
 const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };

@@ -185,7 +185,7 @@ test("a new file that a stopping task notes does not hide a log that was rotated
 
 test("a task whose entry moves to another sink finds a log that was rotated before it was opened", () =>
   assertHolds({
-    removesOnlySink: true,
+    removesBy: "sink",
     inotify: {},
     barriers: "urgent",
     ops: [{ op: "append" }, { op: "rotate" }, { op: "change rules" }],
