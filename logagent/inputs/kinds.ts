@@ -3,7 +3,7 @@ import { type Entry, type EntryOf, kindOf } from "../../conf/collect/entry.ts";
 import { KINDS, type Kind } from "../../conf/collect/inputs/kinds.ts";
 import { openFileInput } from "./file/input.ts";
 import type { InputCommands, InputDeps, InputKind } from "./input.ts";
-import { startLazyTask } from "./lazy-task.ts";
+import { openJournalInput } from "./journal/lazy-journal.ts";
 import { openSyslogInput } from "./syslog/lazy-syslog.ts";
 import type { DetachedWork, Sender, StartTask } from "./task.ts";
 
@@ -14,7 +14,7 @@ const INPUT_KINDS: { readonly [K in Kind]: InputKind<EntryOf<K>> } = {
     commands: async () => (await import("./file/commands/commands.ts")).FILE_COMMANDS,
   },
   journal: {
-    open: onDemand(async () => (await import("./journal/journal-task.ts")).startJournalTask),
+    open: openJournalInput,
     commands: async () => (await import("./journal/commands/commands.ts")).JOURNAL_COMMANDS,
   },
   syslog: {
@@ -49,9 +49,4 @@ export async function allCommands(): Promise<ReadonlyMap<Kind, InputCommands<Ent
 /** Pass a row's methods only entries of the same kind: the compiler does not check that. */
 function inputKind(kind: Kind): InputKind<Entry> {
   return INPUT_KINDS[kind];
-}
-
-/** `open` for a kind whose tasks share no state. Its code is loaded when the first task starts. */
-function onDemand<E extends Entry>(load: () => Promise<StartTask<E>>): InputKind<E>["open"] {
-  return (deps) => ({ start: (entry, sender) => startLazyTask(entry, { ...deps, ...sender }, load) });
 }

@@ -75,8 +75,8 @@ export interface DetachedWork {
   readonly shippers: readonly Shipper[] | undefined;
   /** Counters of work that is no longer in `statuses`. */
   readonly endedCounts: TaskCounts;
-  /** Called with the full list before any task starts or stops. */
-  setEntries(entries: readonly Entry[], sender: Sender): void;
+  /** Called with the full list before any task starts or stops. Afterwards, `settled` resolves when no task is stopping. */
+  setEntries(entries: readonly Entry[], sender: Sender, settled: () => Promise<void>): void;
   /** The file IDs were renewed: see `Sender.idSalt`. */
   renewIds(): void;
   /** See `InputTask`. */

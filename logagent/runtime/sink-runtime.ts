@@ -1,6 +1,6 @@
 import type { Logger } from "../../base/log/logger.ts";
 import { type AgentConfig, isStandalone } from "../../conf/agent/config.ts";
-import { isFileEntry } from "../../conf/collect/entry.ts";
+import { isDerivedPath, isFileEntry } from "../../conf/collect/entry.ts";
 import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-names.ts";
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
@@ -163,7 +163,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     deliveries,
     meter,
     ledger: deps.ledger,
-    shipperOf: (checkpoint) => owners.shipperOf(checkpoint),
+    shipperOf: (source) =>
+      isDerivedPath(source.entry) ? supervisor.entryAt(source.entry)?.path : owners.shipperOf(source),
     folders: scans.folders,
     mounts: scans.mounts,
     scanned,

@@ -112,7 +112,7 @@ export class Supervisor {
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
     this.#deps.onConfig(all, entries, this);
-    for (const work of this.#detached) work.setEntries(entries, sender);
+    for (const work of this.#detached) work.setEntries(entries, sender, () => this.settled());
     for (const entry of diff.stop) this.#setDesired(entry.path, undefined);
     for (const { to } of diff.replace) this.#setDesired(to.path, to);
     for (const entry of diff.start) this.#setDesired(entry.path, entry);

@@ -31,7 +31,7 @@ const unitField = nameField.refine(
 const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTERS_MAX).optional();
 
 /** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
-const journalField = z.strictObject({
+export const journalField = z.strictObject({
   units: filterField(unitField).describe(
     "Ship only messages of these units, as with `journalctl --unit`. `nginx` means `nginx.service`, and patterns such as `getty@*` are allowed. User units are not supported.",
   ),
@@ -55,7 +55,7 @@ const journalField = z.strictObject({
   name: nameField
     .optional()
     .describe(
-      "Stable name for the entry, so that it keeps its position in the journal when its filters change. Without a name, changing a filter creates a new entry, which starts at `from`.",
+      'Stable name for the entry, so that it keeps its position in the journal when its filters change. Without a name, changing a filter creates a new entry. With `"from": "end"` that continues where the old one stopped, and otherwise it ships the journal from its beginning.',
     ),
 });
 

@@ -185,9 +185,9 @@ export class FateRecorder {
     return backlogs;
   }
 
-  /** An entry was removed with lines of which there is no checkpoint, and which its filters might have dropped. */
-  recordUnread({ path, topic }: Entry, why: string): void {
-    const cause = `possible loss (the entry was removed ${why})`;
+  /** An entry was removed while a problem may have hidden its lines. */
+  recordUnread({ path, topic }: Entry, problemCode: string): void {
+    const cause = `possible loss (the entry was removed during ${problemCode})`;
     this.record({ fate: "possibly-lost", closesBy: "return", entry: path, path, topic, cause });
   }
 

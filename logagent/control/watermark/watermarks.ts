@@ -239,13 +239,10 @@ export class Watermarks {
     for (const [key, task] of this.#running) {
       if (current.has(key) || !key.startsWith(prefix)) continue;
       this.#running.delete(key);
-      const { entry } = task;
-      if (!isFileEntry(entry) && task.watermark?.(this.#barrier).lags.length)
-        recorder.recordUnread(entry, "with a backlog");
       // A mistake in the entry itself hides nothing that the operator meant to select.
       const code = this.#obstacles.get(task)?.code;
       if (code !== undefined && definitionOf(code).isFixedInConfig !== true)
-        recorder.recordUnread(entry, `during ${code}`);
+        recorder.recordUnread(task.entry, code);
     }
     if (unwatched.length > 0)
       recorder.recordUnreadGrowth(new Set(unwatched.map((key) => key.slice(prefix.length))));
@@ -289,7 +286,7 @@ export class Watermarks {
     if (applied.entries > 0 && supervisors.every(({ shippers }) => shippers.length === 0))
       return "its tasks have not started yet";
     return supervisors.some((one) => one.hasUnlistedWork)
-      ? "it cannot read a syslog buffer of an earlier run yet"
+      ? "it has yet to read a syslog buffer of an earlier run, or the cursor of a removed journal entry"
       : undefined;
   }
 

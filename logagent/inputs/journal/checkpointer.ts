@@ -4,6 +4,7 @@ import { CodedError, errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { VersionedFile } from "../../../base/fs/versioned-file.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { dataPath } from "../../state/data-files.ts";
 import type { Problems } from "../shared/problems.ts";
@@ -28,7 +29,11 @@ export interface JournalProgress {
 export type PositionedProgress = JournalProgress & { readonly position: JournalPosition };
 
 /** Identifies the task that a checkpoint belongs to. */
-export type Owner = Pick<StoredCursor, "entry" | "directory">;
+export type Owner = Pick<StoredCursor, "entry" | "directory" | "configured">;
+
+export function ownerOf({ path, topic, journal }: JournalEntry, isFinished?: boolean): Owner {
+  return { entry: path, directory: journal.directory, configured: { topic, filter: journal, isFinished } };
+}
 
 /** Entries acknowledged since the last write are duplicated after a crash. */
 const WRITE_EVERY_MS = 1_000;
@@ -37,7 +42,7 @@ const QUIET_WRITE_EVERY_MS = 30_000;
 
 interface CheckpointerDeps {
   readonly dataDir: string;
-  readonly owner: Owner;
+  readonly entry: JournalEntry;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -56,14 +61,14 @@ export class JournalCheckpointer {
 
   constructor(deps: CheckpointerDeps) {
     this.#deps = deps;
-    this.#file = progressFile(deps.disk, progressPath(deps.dataDir, deps.owner.entry));
+    this.#file = progressFile(deps.disk, progressPath(deps.dataDir, deps.entry.path));
   }
 
   /** Returns undefined if there is no checkpoint for this journal. Throws if it is unreadable or from a newer agent. */
   async read(): Promise<JournalProgress | undefined> {
     try {
       const found = await this.#file.read();
-      return found?.directory === this.#deps.owner.directory ? found : undefined;
+      return found?.directory === this.#deps.entry.journal.directory ? found : undefined;
     } catch (error) {
       if (errorCode(error) !== "EDAMAGED") throw error;
       this.#deps.logger.error(
@@ -96,20 +101,20 @@ export class JournalCheckpointer {
   }
 
   /** Writes the latest progress now. On failure, reports a problem and resolves with false. */
-  write(): Promise<boolean> {
-    const written = this.#writing.then(() => this.#write());
+  write({ isFinished }: { readonly isFinished?: true | undefined } = {}): Promise<boolean> {
+    const written = this.#writing.then(() => this.#write(isFinished));
     this.#writing = written;
     return written;
   }
 
-  async #write(): Promise<boolean> {
-    const { disk, owner, problems } = this.#deps;
+  async #write(isFinished: true | undefined): Promise<boolean> {
+    const { disk, entry, problems } = this.#deps;
     const progress = this.#acked;
-    if (progress === undefined || progress === this.#written) return true;
+    if (progress === undefined || (progress === this.#written && !isFinished)) return true;
     this.#dueMs = Number.POSITIVE_INFINITY;
     try {
       if (this.#written === undefined) await disk.makeFolder(dirname(this.#file.path));
-      await this.#file.write({ ...progress, ...owner });
+      await this.#file.write({ ...progress, ...ownerOf(entry, isFinished) });
     } catch (error) {
       this.#dueMs = 0;
       problems.set(

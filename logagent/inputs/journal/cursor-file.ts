@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import { type Journal, journalField } from "../../../conf/collect/inputs/journal.ts";
 
 const VERSION = 1;
 
@@ -11,6 +12,11 @@ const storedSchema = z.object({
   /** The `path` of the config entry. */
   entry: z.string(),
   directory: z.string().optional(),
+  /** What the entry selects. Absent once its removal is accounted for. `isFinished`: its last run was a final one. */
+  configured: z
+    .object({ topic: z.string(), filter: journalField, isFinished: z.boolean().optional() })
+    .optional()
+    .catch(undefined),
   place: z
     .object({
       cursor: cursor.optional(),
@@ -35,6 +41,11 @@ const storedSchema = z.object({
 
 /** An entry's position in the systemd journal, and its losses. The journal input defines the fields of `place`. */
 export type StoredCursor = z.output<typeof storedSchema>;
+
+/** Equal for two versions of an entry that select the same messages. */
+export function selectionKey(entry: string, { units, identifiers, priority, directory }: Journal): string {
+  return JSON.stringify([entry, units, identifiers, priority, directory]);
+}
 
 /** Stored next to the checkpoint file. Agents without a journal input ignore it. */
 export function cursorFileName(entry: string): string {

@@ -41,6 +41,10 @@ export class JournalFilter {
       digits === undefined || priority === "debug" ? undefined : (digit) => digits.includes(digit);
   }
 
+  matches(record: JournalRecord): boolean {
+    return this.matchesSender(record) && this.matchesPriority(record);
+  }
+
   matchesPriority(record: JournalRecord): boolean {
     return this.#isPriority === undefined || has(record, "PRIORITY", this.#isPriority);
   }

@@ -9,7 +9,7 @@ import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { type Barrier, PendingEnds, type TaskWatermark } from "../barrier.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
-import type { Backlog, StopGoal } from "../stop-goal.ts";
+import { type Backlog, isLastRun, type StopGoal } from "../stop-goal.ts";
 import type { InputStats, InputTask, MessageDeps, TaskDeps, TaskStatus } from "../task.ts";
 import { JournalCheckpointer, type JournalProgress, type PositionedProgress } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
@@ -31,6 +31,11 @@ export interface JournalStats {
 /** `/tasks` shows the field `journal`. */
 type JournalStatus = TaskStatus & { readonly journal: JournalStats };
 export type JournalTask = InputTask & { readonly status: JournalStatus };
+
+interface Reading {
+  readonly processor: JournalProcessor;
+  readonly reader: JournalReader;
+}
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;
@@ -62,7 +67,7 @@ class RunningJournalTask implements JournalTask {
   #files: readonly JournalFile[] = [];
   /** The progress until there is a position. */
   #unpositioned: JournalProgress | undefined;
-  #reading: { readonly processor: JournalProcessor; readonly reader: JournalReader } | undefined;
+  #reading: Reading | undefined;
   #ackedPosition: JournalProgress["position"];
   /** The journal's files, as of a scan that began after the goal was set. */
   #target: { readonly goal: StopGoal | undefined; files?: readonly JournalFile[] } | undefined;
@@ -84,10 +89,9 @@ class RunningJournalTask implements JournalTask {
       onAcked: (progress) => this.#acked(progress),
     });
     const { logger, problems, signal } = this.#shipper;
-    const owner = { entry: entry.path, directory };
     this.#checkpointer = new JournalCheckpointer({
       dataDir: deps.config.dataDir,
-      owner,
+      entry,
       disk,
       clock: deps.clock,
       logger,
@@ -143,7 +147,7 @@ class RunningJournalTask implements JournalTask {
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
-    await this.#checkpointer.write();
+    await this.#checkpointer.write({ isFinished: isLastRun(this.#deps.stopGoal?.()) || undefined });
   }
 
   /** Does nothing if a part of the journal is unreadable. The reader and the watchdog report that. */
@@ -175,10 +179,12 @@ class RunningJournalTask implements JournalTask {
   async #read(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const { reader } = this.#reading ?? (await this.#begin());
+        const { processor, reader } = this.#reading ?? (await this.#begin());
         // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
         if (this.#isStarting && !(await this.#checkpointer.write()))
           throw new Error("the initial cursor cannot be saved to disk");
+        // A known cursor gets the entry's present filters, but a full disk must not stop its task.
+        if (this.#isStarting) this.#checkpointer.update(processor.progress, { hasShipped: true });
         const scan = await this.#scan();
         this.#isStarting = false;
         await reader.follow(scan);
@@ -194,7 +200,7 @@ class RunningJournalTask implements JournalTask {
   }
 
   /** Determines the start position and creates the reader. Throws while there is no position. */
-  async #begin(): Promise<{ readonly reader: JournalReader }> {
+  async #begin(): Promise<Reading> {
     const { entry } = this;
     const { clock, idSalt } = this.#deps;
     const shipper = this.#shipper;
