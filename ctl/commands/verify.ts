@@ -43,7 +43,7 @@ interface Flags extends TargetFlags, KafkaFlags {
 
 const DETAILS = [
   "The range is when the agents read the lines, rounded outward by up to a minute. The Kafka login needs Read, Describe and DescribeConfigs on the topics. No consumer group is used. The command fails if a partition returns nothing for 90 s, as behind an open transaction.",
-  "The result is unknown for an offline host, an entry without headers, records that compaction may have removed or that went to another destination, and a range that the agent's delivery log no longer covers. The time before a data directory was lost is not verified. `--group` can miss an offline host that joins the group only in its agent config.",
+  "The result is unknown for an offline host, an entry without headers, records that compaction may have removed or that went to another destination, and a range that the agent's delivery log no longer covers. The time before a data directory was lost is not verified. `--group` selects the present members, and the offline ones that `logctl watermark` waits for.",
   "`--repair` repeats for up to an hour while it makes progress, and doesn't start during another repair of the same host. It doesn't remove dead letters. It can't send rejected records if the topic is compacted, if the entry's rules now make other records, or if retention has deleted records of the same minute.",
   "`--drained` fails for a backlog that no entry selects any more, until that gap is acknowledged. It lists the other gaps of the last 24 hours without failing.",
 ];
@@ -105,7 +105,7 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
   const ask = agentQueries(withRetries(context), timeoutMs);
   const waitsUntilMs = context.clock.monotonicMs() + timeoutMs;
   const check = async () => {
-    const { targets, mayBeMember } = await readTargets(context, flags);
+    const { targets, mayBeMember } = await readTargets({ ...context, listsAwaited: true }, flags);
     const deps = { ask, topics, mayBeMember, nowMs: context.clock.wallMs };
     const waitMs = waitsUntilMs - context.clock.monotonicMs();
     const withBacklog = await awaitBacklogs(withRetries(context), targets, { selection, waitMs });

@@ -38,7 +38,7 @@ interface Flags extends Pick<TargetFlags, "prefix" | "group" | "host" | "since" 
 }
 
 const DETAILS = [
-  "A watermark stands still while a file is unreadable, the config is rejected, or the agent is stopped. It covers only the configured entries, and a new entry with older lines moves it back. After a final stop or `run --once`, the host is not awaited until its agent connects again.",
+  "A watermark stands still while a file is unreadable, the config is rejected, or the agent is stopped. It covers only the configured entries, and a new entry with older lines moves it back. After a final stop or `run --once`, the host is not awaited until its agent connects again. `--group` selects the present members: to include a host that has left the group, use only `--topic`.",
   "Each loss or rejection makes a gap, from the entry's watermark until the agent noticed it. The result is lost if an open gap overlaps the range. An agent of 0.5.0 doesn't say which losses are only possible, so its gaps count as certain.",
   `\`--acknowledge\` takes each open gap that overlaps the range as a whole, and without \`--since\` and \`--until\` it takes the gaps of any time. The reason has at most ${REASON_CHARACTERS_MAX} characters. It needs write permission on each \`<agent-id>/collect_config.acknowledged\`, and exits with 3 if a host may still have an open gap.`,
   "An offline host owes all lines of an entry that it has never run, for earlier hours too. For an agent of 0.5.0, that is noticed only if the topic is new as well.",

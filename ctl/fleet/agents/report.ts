@@ -103,7 +103,7 @@ export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: num
 export interface ReportOptions {
   readonly nowMs: number;
   readonly ids?: ReadonlySet<string>;
-  /** Also report the hosts that the watermark waits for, although they have neither settings nor a status. */
+  /** Also report the hosts that the watermark waits for, although they have neither settings nor a status, and their own groups. */
   readonly listsAwaited?: boolean | undefined;
 }
 
@@ -130,10 +130,13 @@ export function identityReports(
   for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
   for (const [key, kv] of listsAwaited ? fleet.keys : []) {
     const id = key.slice(start.length, key.indexOf("/", start.length));
-    if (reports.has(id) || ids?.has(id) === false || key !== watermarkKey(hostKeys(fleet.prefix, id)))
+    const [own, ...duplicates] = reports.get(id) ?? [];
+    if (own?.state === "alive" || ids?.has(id) === false || key !== watermarkKey(hostKeys(fleet.prefix, id)))
       continue;
     const { state = "active", groups = [] } = readStoredWatermarks(kv.value) ?? {};
-    if (state === "active") reports.set(id, [awaitedReport(id, groups, fleet)]);
+    if (state !== "active") continue;
+    const awaited = awaitedReport(id, groups, fleet);
+    reports.set(id, [own === undefined ? awaited : { ...own, groups: awaited.groups }, ...duplicates]);
   }
   return reports;
 }

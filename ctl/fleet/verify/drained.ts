@@ -26,7 +26,7 @@ export async function waitUntilDrained(
   const { clock } = context;
   const endsAtMs = clock.monotonicMs() + waitMs;
   for (;;) {
-    const { targets } = await readTargets(context, flags);
+    const { targets } = await readTargets({ ...context, listsAwaited: true }, flags);
     const states = await Promise.all(targets.map((target) => drainState(target, ask)));
     if (states.every(({ result }) => result === "drained") || clock.monotonicMs() + POLL_MS > endsAtMs) {
       const gaps = await recentGaps(

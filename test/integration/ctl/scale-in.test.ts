@@ -23,6 +23,17 @@ test("a drained host is listed until it is dismissed, and owes nothing", async (
   assert.equal(await exits(0, "agents", "--count"), "0\n");
 });
 
+for (const hasOwnConfig of [false, true])
+  test(`--drained names an offline member that ${hasOwnConfig ? "has a config" : "has no keys"} of its own`, async () => {
+    await using host = await startHost();
+    await host.put(host.entry("app"));
+    if (hasOwnConfig) await host.exits(0, "put", `/logagent/${AGENT_IP}/collect_config`, "[]");
+    await host.write("app", "one\n");
+    await host.exits(0, "watermark", "--wait=1m");
+    await host.agent.running().stop();
+    assert.match(await host.exits(3, "verify", "--group=web", "--drained", "--timeout=1s"), /offline/);
+  });
+
 test("the agent's own login can dismiss its host, but not acknowledge its loss, which stays", async () => {
   await using host = await startHost();
   const { agent, exits, entry } = host;
