@@ -1688,3 +1688,34 @@ suite("logrotate rotates a log that ignoreOlderThanSeconds skips", () => {
         assert.deepEqual([agent.lines(), agent.losses()], [isWritten ? ["0", "1", "2"] : ["2"], []]);
       });
 });
+
+suite("excludePaths keeps the rotated files out of the glob", () => {
+  const logrotate = `sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; sleep 0.03`;
+  const day = (line: number) => `echo ${line} >> log/a.log; ${logrotate}`;
+  for (const [path, excluded, option] of [
+    ["log/**/*.log", "/**/old/", "'olddir old'"],
+    ["log/**/*.log*", "/**/old/", "'olddir old'"],
+    ["log/*.log", "/**/*.[0-9].log", "'extension .log'"],
+  ] as const)
+    for (const mode of ["create", "create compress delaycompress", "copytruncate", "copytruncate compress"])
+      test(`${path} with ${option} ${mode}`, async (t) => {
+        const config = `printf '%s\\n' "$PWD/log/a.log {" 'rotate 9' ${option} ${mode} '}' > config`;
+        const agent = await start(t, {
+          entries: [{ path, excludePaths: [excluded] }],
+          before: `mkdir -p log/old; ${config}; ${day(0)}; echo 1 >> log/a.log`,
+        });
+        await agent.run(`${day(2)}; echo 3 >> log/a.log`);
+        await agent.runWhileStopped(`${day(4)}; ${day(5)}; echo 6 >> log/a.log`);
+        assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4", "5", "6"], []]);
+      });
+
+  test("another host's file in an excluded archive is not shipped", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "**/*.log", excludePaths: ["/**/archive/"] }],
+      before: "mkdir archive; echo 1 > a.log",
+    });
+    const copy = (name: string) => `echo other > archive/tmp; sleep 0.03; mv archive/tmp archive/${name}`;
+    await agent.runWhileStopped(`${copy("a.log.1")}; ${copy("b.log.1")}; mv a.log a.log.1; echo 2 > a.log`);
+    assert.deepEqual(agent.lines(), ["1", "2"]);
+  });
+});

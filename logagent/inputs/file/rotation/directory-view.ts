@@ -3,6 +3,7 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { getOrCompute, memoize } from "../../../../base/memoize.ts";
 import {
+  ARCHIVE_FOLDER,
   changingPartOf,
   isCompressedName,
   isDate,
@@ -184,6 +185,8 @@ export class DirectoryView {
   /** Whether a path without a file may be another entry's log. A catch-all entry matches every path, and so proves nothing. */
   #isOtherLog(path: string, log: string): boolean {
     const { owners } = this.#context.deps;
+    // A recursive glob often excludes logrotate's `olddir`.
+    if (ARCHIVE_FOLDER.test(basename(dirname(path))) && this.#context.isExcluded(path)) return false;
     const owner = owners.known(owners.ownerOf(path) ?? "");
     return this.#context.isForeign(path) && (owner === undefined || !owners.matchesAnyAlias(owner, log));
   }

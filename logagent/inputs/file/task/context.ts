@@ -33,7 +33,7 @@ import { RefusedLines } from "../../shared/refused-lines.ts";
 import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { VolumeMeter } from "../../shared/volume-meter.ts";
 import type { StopGoal } from "../../stop-goal.ts";
-import type { PathOwners } from "../discovery/owners.ts";
+import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
 import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { HeldFiles } from "../registry/held-files.ts";
 import type { FileRegistry } from "../registry/registry.ts";
@@ -193,6 +193,12 @@ export class SourceContext {
     if (this.binaryPaths.has(path) || isSystemBinary(path, this.openLimits)) return true;
     const { path: entry } = this.entry;
     return this.ownPaths.has(path) || (this.deps.owners.ownerSeenBy(entry, path) ?? entry) !== entry;
+  }
+
+  /** Whether an entry matches the path, and no entry of any sink ships it. */
+  isExcluded(path: string): boolean {
+    const { owners } = this.deps;
+    return owners.ownerOf(path) === EXCLUDED && owners.ownerInAnySink(path) === undefined;
   }
 
   /** Like `isForeign`, but a catch-all entry's file is not foreign to the log that it is named after. */
