@@ -1674,14 +1674,25 @@ suite("beside an empty app.log that then gets a line", () => {
 
 suite("logrotate rotates a log that ignoreOlderThanSeconds skips", () => {
   const logrotate = `sleep 0.05; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; sleep 0.05`;
-  for (const options of ["copytruncate", "copytruncate compress", "create", "create compress"])
+  function startWith(t: TestContext, options: string) {
+    const config = `printf '%s\\n' "$PWD/log/a.log {" 'rotate 9' ${options} '}' > config`;
+    return start(t, {
+      entries: [{ path: "log/*.log", ignoreOlderThanSeconds: 60 }],
+      before: `mkdir log; ${config}; echo 0 > log/a.log; touch -d 2001-01-01 log/a.log`,
+    });
+  }
+  const modes = ["copytruncate", "create", "nocreate dateext"].flatMap((one) => [one, `${one} compress`]);
+  for (const options of modes.filter((one) => one.startsWith("nocreate")))
+    for (const isWritten of [true, false])
+      test(`with ${options} during a stop, ${isWritten ? "after a write" : "and its old lines stay skipped"}`, async (t) => {
+        const agent = await startWith(t, options);
+        await agent.runWhileStopped(`sleep 0.05; ${isWritten ? "echo 1 >> log/a.log;" : ""} ${logrotate}`);
+        assert.deepEqual([agent.lines(), agent.losses()], [isWritten ? ["0", "1"] : [], []]);
+      });
+  for (const options of modes)
     for (const isWritten of [true, false])
       test(`with ${options}, ${isWritten ? "right after a write" : "and its old lines stay skipped"}`, async (t) => {
-        const config = `printf '%s\\n' "$PWD/log/a.log {" 'rotate 9' ${options} '}' > config`;
-        const agent = await start(t, {
-          entries: [{ path: "log/*.log", ignoreOlderThanSeconds: 60 }],
-          before: `mkdir log; ${config}; echo 0 > log/a.log; touch -d 2001-01-01 log/a.log`,
-        });
+        const agent = await startWith(t, options);
         await agent.run(`${isWritten ? "echo 1 >> log/a.log;" : ""} ${logrotate}`);
         await agent.run("echo 2 >> log/a.log", { polls: 20 });
         await agent.runWhileStopped(":");

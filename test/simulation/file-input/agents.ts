@@ -84,7 +84,7 @@ export abstract class Agents {
     this.setDiskFull(this.#isDiskFull);
     if (this.entry !== undefined) return;
     if (this.dataDisk.owner !== this.#sender.ip) await this.#renewIds(this.current);
-    const { glob, from, format, isContainer, archives, ignoreOlderThanSeconds } = settings;
+    const { glob, from, format, isContainer, archives, ignoreOlderThanSeconds, excludePaths } = settings;
     this.entry = {
       path: world.path(glob),
       topic: this.#topic,
@@ -93,6 +93,7 @@ export abstract class Agents {
       isContainer,
       archives,
       ignoreOlderThanSeconds,
+      excludePaths,
       rules: this.#rules,
     };
     await this.addEntry(this.entry);

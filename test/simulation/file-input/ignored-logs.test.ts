@@ -16,3 +16,9 @@ suite("a log that ignoreOlderThanSeconds skips is shipped if it is written and r
         assert.deepEqual(result, [undefined, 3, 0], report(outcome));
       });
 });
+
+test("so is one that is written and rotated without a successor during a stop", async () => {
+  const ops = [...ignored, stop, append, { ...rotate, noCreate: true }];
+  const outcome = await simulate({ naming: "dated", ignoreOlderThanSeconds: 60, ops });
+  assert.deepEqual([outcome.violation, outcome.values.length], [undefined, 2], report(outcome));
+});

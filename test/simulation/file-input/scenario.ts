@@ -16,6 +16,8 @@ export interface Settings {
   readonly archives?: true | undefined;
   /** The entry has this option. The oracle does not know it, so each old log must be written again. No seed sets it. */
   readonly ignoreOlderThanSeconds?: number | undefined;
+  /** The entry's `excludePaths`, for rotated names. The oracle does not know them. No seed sets it. */
+  readonly excludePaths?: string[] | undefined;
   /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */
   readonly format: "plain" | "text" | "multiline" | "json";
   /** A container runtime wraps the lines in the CRI format, and splits some into rows. */

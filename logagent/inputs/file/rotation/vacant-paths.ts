@@ -43,8 +43,10 @@ export async function findVacantPaths(
 ): Promise<ReadonlySet<string>> {
   const { patternFolders, literalPaths, postponedPaths, searchedAtMs } = options;
   const slice = new TimeSlice(context.deps.clock);
+  // A log that was skipped for its age has no checkpoint either, and may have been written since.
+  const mayBeIgnored = context.entry.ignoreOlderThanSeconds !== undefined;
   const isNew = ({ identity }: NameMatch) =>
-    identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
+    mayBeIgnored || identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
   // A file that the glob matches is shipped under its own name.
   const isRotatedName = ({ name, path }: NameMatch) =>
     name.suffix === ""

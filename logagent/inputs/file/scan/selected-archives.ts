@@ -264,6 +264,7 @@ export class SelectedArchives {
       return { kind: "report", problem: problem("archive-unsupported", { path, reason: archive.defect }) };
     const unchangedMs = Math.max(clock.wallMs() - msOf(stats.ctimeNs), clock.monotonicMs() - foundAtMs);
     if (unchangedMs < INCOMPLETE_MS) return WAIT;
+    if (stats.size === 0n) return SKIP;
     return { kind: "report", problem: problem("archive-incomplete", { path }) };
   }
 

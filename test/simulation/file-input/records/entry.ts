@@ -5,7 +5,12 @@ import type { LogEvent } from "./events.ts";
 
 export interface ModelEntry
   extends Pick<FileEntry, "path" | "topic" | "from">,
-    Partial<Pick<Settings, "format" | "isContainer" | "rules" | "archives" | "ignoreOlderThanSeconds">> {}
+    Partial<
+      Pick<
+        Settings,
+        "format" | "isContainer" | "rules" | "archives" | "ignoreOlderThanSeconds" | "excludePaths"
+      >
+    > {}
 
 const ERRORS_TOPIC = "errors";
 const TEXT_PATTERN = "^(?P<time>\\S+) (?P<level>\\w+) (?P<message>(?s:.*))$";
@@ -22,6 +27,7 @@ export function configOf(entry: ModelEntry, delivery?: Settings["delivery"]): Fi
     ...(delivery && { delivery }),
     ...(entry.archives && { archives: true }),
     ...(entry.ignoreOlderThanSeconds && { ignoreOlderThanSeconds: entry.ignoreOlderThanSeconds }),
+    ...(entry.excludePaths && { excludePaths: entry.excludePaths }),
     ...(isContainer && { container: "cri" }),
     ...(format === "multiline" && { multiline: { continuation: "^ " } }),
     ...(isParsed && { parse: format === "json" ? { preset: "json" } : { pattern: TEXT_PATTERN } }),

@@ -98,6 +98,19 @@ suite("an entry with `archives` [slow]", () => {
     await task.assertShipped(LINES);
   });
 
+  test("an archive of 0 bytes is no problem, and its deletion is no loss", async () => {
+    await using task = await collect("*.gz");
+    task.deliver("a.gz", "");
+    task.deliver("b.gz", "");
+    await task.run();
+    await task.run(INCOMPLETE_MS);
+    assert.deepEqual(task.codes(), []);
+    rmSync(task.at("b.gz"));
+    task.deliver("a.gz", ARCHIVE);
+    await task.assertShipped(LINES);
+    assert.deepEqual(task.fixture.checkpoints.newestLosses, []);
+  });
+
   test("records no loss if an archive with a damaged start is delivered again", async () => {
     await using task = await collect("*.gz");
     const lines = numbered("cdn", 0, 5000);
