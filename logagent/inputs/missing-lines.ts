@@ -36,7 +36,8 @@ export function missingLinesOf(
   const isInCopy =
     reason === "gone while nobody held it" && (checkpoint?.presence ?? "missing") !== "missing";
   const closesBy = MAY_RETURN.includes(reason) && !isInCopy ? "return" : undefined;
-  const why = describeLossReason(reason);
+  // A gap keeps the first reason of the losses that it merges, so their counts of datagrams must stay out.
+  const why = describeLossReason(reason).replace(/ \(\d+\)$/, "");
   return to === "unknown"
     ? { ...loss, closesBy, fate: "possibly-lost", cause: `possible loss (${why})` }
     : { ...loss, closesBy, fate: "lost", ranges: [[from, to]], cause: `lost (${why})` };

@@ -21,3 +21,8 @@ test("the gap of a stream that resumes in a short copy, or a short disk buffer, 
   for (const presence of ["present", "deleted"] as const)
     assert.equal(missingLinesOf(GONE, { presence }).closesBy, undefined);
 });
+
+test("a gap does not show the count of just its first loss", () => {
+  const reason = "syslog: datagrams found no room in the buffer (538)";
+  assert.match(missingLinesOf({ ...GONE, reason }, undefined).cause, /in the buffer\)$/);
+});
