@@ -15,13 +15,19 @@ export interface AuditedLedger {
   readonly gaps: readonly Gap[];
 }
 
+/** The gaps of a sink that the config has lost are in each sink's audit. */
 export async function readLedger(
   dataDir: string,
-  { sink, losses }: { readonly sink: string; readonly losses: IteratorObject<LossRecord> },
+  {
+    otherSinks,
+    losses,
+  }: { readonly otherSinks: readonly string[]; readonly losses: IteratorObject<LossRecord> },
 ): Promise<AuditedLedger> {
   try {
     const saved = (await watermarkFile(nodeDisk, dataDir).read()) ?? { gaps: [], savedAtMs: 0 };
-    const gaps = allGaps(saved, []).filter(({ topic }) => splitQualifiedTopic(topic).sink === sink);
+    const gaps = allGaps(saved, []).filter(
+      ({ topic }) => !otherSinks.includes(splitQualifiedTopic(topic).sink),
+    );
     const isOutdated = losses.some(({ noticedAtMs }) => noticedAtMs > saved.savedAtMs);
     return { verdict: isOutdated ? "unknown" : worstVerdict(gaps.map(verdictOfGap)), gaps };
   } catch (error) {

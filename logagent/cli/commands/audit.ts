@@ -72,7 +72,7 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const locations = withBuffered(located, dataPath(dataDir, "diskBuffer"));
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
-  const ledger = await readLedger(config.dataDir, { sink, losses: written.losses.values() });
+  const ledger = await readLedger(config.dataDir, { otherSinks: others, losses: written.losses.values() });
   if (output === "json") process.stdout.write(json(written, result, ledger));
   else
     printLines(
