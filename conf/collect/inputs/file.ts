@@ -135,7 +135,7 @@ export const entrySchema = z
     ),
     topic: commonFields.topic,
     excludePaths: excludePathsField.describe(
-      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it, but one with a wildcard needs a final slash, as in `/jobs/tmp*/`. Unlike in `path`, wildcards also match dot files. Excluding `debug.log` also excludes its rotated names, such as `debug.log.2.gz`. Excluding `*.gz` or an `olddir` doesn't keep the agent from finishing a log that was rotated to there. If you remove an exclusion, files resume at their checkpoints, but files that were both created and rotated meanwhile are not shipped.",
+      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it, but one with a wildcard needs a final slash, as in `/jobs/tmp*/`. Unlike in `path`, wildcards also match dot files. Excluding `debug.log` also excludes its rotated names, such as `debug.log.2.gz`. Excluding `*.gz`, `*.[0-9].log` or a directory such as `old` or `archive` doesn't keep the agent from finishing a log that was rotated to such a name. Once it knows a rotated file there, it also ships the like-named files that were rotated unseen. If you remove an exclusion, files resume at their checkpoints, but files that were both created and rotated meanwhile are not shipped.",
     ),
     rotated: rotatedField
       .optional()

@@ -1720,6 +1720,15 @@ suite("excludePaths keeps the rotated files out of the glob", () => {
         assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4", "5", "6"], []]);
       });
 
+  test("`rotated` needs no earlier rotation", async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "**/*.log", excludePaths: ["/**/old/"], rotated: "old/a.log*" }],
+      before: "mkdir old; : > a.log",
+    });
+    await agent.runWhileStopped("sleep 0.03; echo 1 >> a.log; cp a.log old/a.log.1; : > a.log");
+    assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+  });
+
   test("another host's file in an excluded archive is not shipped", async (t) => {
     const agent = await start(t, {
       entries: [{ path: "**/*.log", excludePaths: ["/**/archive/"] }],

@@ -7,10 +7,10 @@ import { simulate } from "./simulation.ts";
 const ignored = [stop, append, { op: "wait", ms: 120_000 } as const, start, poll, poll];
 
 suite("a log that ignoreOlderThanSeconds skips is shipped if it is written and rotated between two scans", () => {
-  for (const rotation of [copytruncate, rotate])
+  for (const rotation of [copytruncate, rotate, { ...rotate, noCreate: true }])
     for (const settings of [{}, { inotify: {} }, { isWide: true }, { delivery: "exactly-once" } as const])
-      test(`${rotation.op}, with ${JSON.stringify(settings)}`, async () => {
-        const ops = [...ignored, append, rotation, poll, append, poll];
+      test(`${JSON.stringify(rotation)}, with ${JSON.stringify(settings)}`, async () => {
+        const ops = [...ignored, append, rotation, poll, poll, append, poll];
         const outcome = await simulate({ ...settings, ignoreOlderThanSeconds: 60, ops });
         const result = [outcome.violation, outcome.values.length, outcome.losses];
         assert.deepEqual(result, [undefined, 3, 0], report(outcome));

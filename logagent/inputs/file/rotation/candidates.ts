@@ -161,7 +161,7 @@ export class CandidateSearch {
     for (const file of unknown) {
       const orphans = emptyOrphans.concat(this.origins.emptyRotatedOrphan(logPath, file) ?? []);
       const mayBeNew =
-        this.#mayShip(file, logPath, known) &&
+        this.#mayBeOfLog(file, logPath, known) &&
         (this.#mayFollowEmpty(file, facts) || this.#mayBeNew(file, orphans, isInWindow));
       const found =
         truncated !== undefined
@@ -331,14 +331,14 @@ export class CandidateSearch {
     return !isDistinct(checkpoint) || this.context.startsWith(place, checkpoint.fingerprint) === false;
   }
 
-  /** An excluded file may be a rotated one only if a known file of the log has been rotated to such a name in its directory. */
-  #mayShip({ path, name }: Named, logPath: string, known: readonly Named[]): boolean {
+  /** An excluded file may be a rotated one only if `rotated` says so, or a known file of the log has such a name in its directory. */
+  #mayBeOfLog({ path, name }: Named, logPath: string, known: readonly Named[]): boolean {
     const { context } = this;
     const folder = dirname(path);
     const isExcluded =
       context.isExcluded(path) ||
       (folder !== dirname(logPath) && context.isExcluded(join(folder, name.original)));
-    return isExcluded
+    return isExcluded && name.isDeclared !== true
       ? known.some((one) => dirname(one.path) === folder && one.name.template === name.template)
       : !context.isForeignTo(logPath, path);
   }

@@ -52,7 +52,12 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   );
   // Events show that a file has left these paths, even if its times don't.
   const left = [...streams.names.files].filter(({ state }) => state === "moved" || state === "archived");
-  const postponedPaths = new Set([...options.postponedPaths, ...left.map(({ logPath }) => logPath)]);
+  // An ignored file may have been written before it left.
+  const ignored = streams.all.filter(({ ignoredAs }) => ignoredAs !== undefined);
+  const postponedPaths = new Set([
+    ...options.postponedPaths,
+    ...[...left, ...ignored].map(({ logPath }) => logPath),
+  ]);
   for (const path of await findVacantPaths(
     { view, context, known: paths, matched: findings.scanResults },
     { ...options, postponedPaths },

@@ -43,8 +43,8 @@ export async function findVacantPaths(
 ): Promise<ReadonlySet<string>> {
   const { patternFolders, literalPaths, postponedPaths, searchedAtMs } = options;
   const slice = new TimeSlice(context.deps.clock);
-  // A log that was skipped for its age has no checkpoint either, and may have been written since.
-  const mayBeIgnored = context.entry.ignoreOlderThanSeconds !== undefined;
+  // A log that was skipped for its age has no checkpoint either, and may have been written during the stop.
+  const mayBeIgnored = options.isFirst && context.entry.ignoreOlderThanSeconds !== undefined;
   const isNew = ({ identity }: NameMatch) =>
     mayBeIgnored || identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
   // A file that the glob matches is shipped under its own name.

@@ -191,6 +191,7 @@ export class Scanner {
       isMatched || checkpoint === undefined ? !context.isForeign(stream.logPath) : context.owns(checkpoint);
     switch (isOurs ? action : "leave") {
       case "leave":
+        // An active file is left only for its age.
         if (isOurs && place.kind === "live") stream.ignoredAs = place.stats;
         return { stream, state: "pending" };
       case "rest":
