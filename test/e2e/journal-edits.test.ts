@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { cursorFileName } from "../../logagent/inputs/journal/cursor-file.ts";
 import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../support/harness.ts";
 import { numbered, TestJournal } from "../support/journal.ts";
 import { eventually, runBin, temporaryFolder } from "../support/process.ts";
@@ -43,6 +44,7 @@ async function openHost(name?: string) {
     lines,
     fates,
     put,
+    journal,
     write: (texts: readonly string[], identifier = "app") =>
       journal.write(texts.map((MESSAGE) => ({ MESSAGE, SYSLOG_IDENTIFIER: identifier }))),
     /** Waits until the entry has taken the end of the journal. */
@@ -128,3 +130,47 @@ for (const [identifiers, fates] of [
     assert.deepEqual(await host.fates(), fates);
     assert.equal(host.lines().length === BACKLOG.length, fates.length === 0);
   });
+
+test("a gap stays if its named entry comes back with other filters", async () => {
+  await using host = await openHost("main");
+  await host.collect(["app"], SLOW);
+  host.write(BACKLOG);
+  await eventually(() => assert.ok(host.lines().length > 0));
+  await host.put();
+  await host.hasNoJournalTask();
+  await host.put(["cron"]);
+  await eventually(async () => assert.match(await host.agent.tasks(), /journal:/));
+  assert.deepEqual(await host.fates(), ["deselected"]);
+});
+
+test("a backlog that has only just begun is a gap too", async () => {
+  await using host = await openHost();
+  await host.collect(["app"], SLOW);
+  host.journal.timeUs = Date.now() * 1000;
+  host.write(BACKLOG);
+  await eventually(() => assert.ok(host.lines().length > 0));
+  await host.put();
+  await host.hasNoJournalTask();
+  assert.deepEqual(await host.fates(), ["deselected"]);
+});
+
+test("an entry with another topic starts at the end, and leaves the backlog as a gap", async () => {
+  await using host = await openHost();
+  await host.collect(["app"], { ...SLOW, topic: "before" });
+  await host.agent.running().stop();
+  host.write(BACKLOG);
+  await host.put(["app", "cron"]);
+  await host.agent.restart();
+  assert.deepEqual([await host.fates(), host.lines()], [["possibly-lost"], []]);
+});
+
+test("an entry keeps shipping if the cursor of a removed one can't be written", async () => {
+  await using host = await openHost("main");
+  await host.collect(["app", "cron"]);
+  const folder = `${host.agent.logs}/../data/checkpoints`;
+  await eventually(() => mkdirSync(`${folder}/${cursorFileName("journal:main")}.tmp`));
+  await host.put(["app"]);
+  await eventually(async () => assert.match(await host.agent.tasks(), /cursor/));
+  host.write(["new"]);
+  await eventually(() => assert.deepEqual(host.lines(), ["new"]));
+});

@@ -55,7 +55,7 @@ export const journalField = z.strictObject({
   name: nameField
     .optional()
     .describe(
-      'Stable name for the entry, so that it keeps its position in the journal when its filters change. Without a name, changing a filter creates a new entry. With `"from": "end"` that continues where the old one stopped, and otherwise it ships the journal from its beginning.',
+      'Stable name for the entry, so that it keeps its position in the journal when its filters change. Without a name, changing a filter creates a new entry. With `"from": "end"` and the same topic, that continues where the old one stopped, and otherwise it ships the journal from its beginning.',
     ),
 });
 

@@ -29,10 +29,11 @@ export interface JournalProgress {
 export type PositionedProgress = JournalProgress & { readonly position: JournalPosition };
 
 /** Identifies the task that a checkpoint belongs to. */
-export type Owner = Pick<StoredCursor, "entry" | "directory" | "configured">;
+export type Owner = Pick<StoredCursor, "entry" | "directory" | "lastRun">;
+type Stop = NonNullable<Owner["lastRun"]>["stop"];
 
-export function ownerOf({ path, topic, journal }: JournalEntry, isFinished?: boolean): Owner {
-  return { entry: path, directory: journal.directory, configured: { topic, filter: journal, isFinished } };
+export function ownerOf({ path, topic, journal }: JournalEntry, stop?: Stop): Owner {
+  return { entry: path, directory: journal.directory, lastRun: { topic, filter: journal, stop } };
 }
 
 /** Entries acknowledged since the last write are duplicated after a crash. */
@@ -79,9 +80,9 @@ export class JournalCheckpointer {
     }
   }
 
-  /** Sets the acknowledged progress. `hasShipped` means that it covers newly shipped records. */
-  update(progress: JournalProgress, { hasShipped }: { readonly hasShipped: boolean }): void {
-    const isUrgent = hasShipped || progress.losses !== this.#acked?.losses;
+  /** Sets the acknowledged progress. It is urgent if it covers newly shipped records, or begins a run. */
+  update(progress: JournalProgress, options: { readonly isUrgent: boolean }): void {
+    const isUrgent = options.isUrgent || progress.losses !== this.#acked?.losses;
     const dueMs = this.#deps.clock.monotonicMs() + (isUrgent ? 0 : QUIET_WRITE_EVERY_MS);
     this.#acked = progress;
     this.#dueMs = Math.min(this.#dueMs, dueMs);
@@ -101,20 +102,20 @@ export class JournalCheckpointer {
   }
 
   /** Writes the latest progress now. On failure, reports a problem and resolves with false. */
-  write({ isFinished }: { readonly isFinished?: true | undefined } = {}): Promise<boolean> {
-    const written = this.#writing.then(() => this.#write(isFinished));
+  write(stop?: Stop): Promise<boolean> {
+    const written = this.#writing.then(() => this.#write(stop));
     this.#writing = written;
     return written;
   }
 
-  async #write(isFinished: true | undefined): Promise<boolean> {
+  async #write(stop: Stop): Promise<boolean> {
     const { disk, entry, problems } = this.#deps;
     const progress = this.#acked;
-    if (progress === undefined || (progress === this.#written && !isFinished)) return true;
+    if (progress === undefined || (progress === this.#written && stop === undefined)) return true;
     this.#dueMs = Number.POSITIVE_INFINITY;
     try {
       if (this.#written === undefined) await disk.makeFolder(dirname(this.#file.path));
-      await this.#file.write({ ...progress, ...ownerOf(entry, isFinished) });
+      await this.#file.write({ ...progress, ...ownerOf(entry, stop) });
     } catch (error) {
       this.#dueMs = 0;
       problems.set(

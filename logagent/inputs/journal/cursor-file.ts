@@ -12,9 +12,16 @@ const storedSchema = z.object({
   /** The `path` of the config entry. */
   entry: z.string(),
   directory: z.string().optional(),
-  /** What the entry selects. Absent once its removal is accounted for. `isFinished`: its last run was a final one. */
-  configured: z
-    .object({ topic: z.string(), filter: journalField, isFinished: z.boolean().optional() })
+  /** Absent before 0.6.0. */
+  lastRun: z
+    .object({
+      topic: z.string(),
+      filter: journalField,
+      /** `behind`: it has left messages that it had read. `final`: a final stop or `--once`. Absent after any other end. */
+      stop: z.enum(["behind", "final"]).optional(),
+      /** Set once its removal is accounted for. */
+      removedAtMs: z.number().optional(),
+    })
     .optional()
     .catch(undefined),
   place: z

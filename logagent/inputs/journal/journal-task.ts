@@ -50,6 +50,8 @@ const RETRY = { baseMs: 500, maxMs: 10_000 };
 export type JournalDeps = MessageDeps &
   Pick<TaskDeps, "allow" | "idSalt"> & {
     readonly config: { readonly dataDir: string; readonly sink: { readonly type: string } };
+    /** Where an entry without a cursor file starts, in place of `from`. */
+    readonly inherited?: JournalProgress | undefined;
   };
 
 /** Starts shipping the journal for an entry. Errors are reported in the status and retried. Throws PatternError. */
@@ -147,7 +149,9 @@ class RunningJournalTask implements JournalTask {
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
-    await this.#checkpointer.write({ isFinished: isLastRun(this.#deps.stopGoal?.()) || undefined });
+    const { bytesRead, bytesAcked } = this.#shipper.totals;
+    const isFinal = isLastRun(this.#deps.stopGoal?.());
+    await this.#checkpointer.write(bytesRead > bytesAcked ? "behind" : isFinal ? "final" : undefined);
   }
 
   /** Does nothing if a part of the journal is unreadable. The reader and the watchdog report that. */
@@ -184,7 +188,7 @@ class RunningJournalTask implements JournalTask {
         if (this.#isStarting && !(await this.#checkpointer.write()))
           throw new Error("the initial cursor cannot be saved to disk");
         // A known cursor gets the entry's present filters, but a full disk must not stop its task.
-        if (this.#isStarting) this.#checkpointer.update(processor.progress, { hasShipped: true });
+        if (this.#isStarting) this.#checkpointer.update(processor.progress, { isUrgent: true });
         const scan = await this.#scan();
         this.#isStarting = false;
         await reader.follow(scan);
@@ -229,7 +233,7 @@ class RunningJournalTask implements JournalTask {
   }
 
   async #loadProgress(): Promise<PositionedProgress> {
-    const known = this.#unpositioned ?? (await this.#checkpointer.read());
+    const known = this.#unpositioned ?? (await this.#checkpointer.read()) ?? this.#deps.inherited;
     if (known?.position !== undefined) return { ...known, position: known.position };
     const { from } = this.entry;
     const nowUs = this.#deps.clock.wallMs() * 1000;
@@ -245,11 +249,11 @@ class RunningJournalTask implements JournalTask {
         ...progress,
         position: initialPosition(scan.files, known === undefined ? from : "beginning"),
       };
-      this.#checkpointer.update(positioned, { hasShipped: true });
+      this.#checkpointer.update(positioned, { isUrgent: true });
       return positioned;
     }
     this.#unpositioned = progress;
-    this.#checkpointer.update(progress, { hasShipped: true });
+    this.#checkpointer.update(progress, { isUrgent: true });
     await this.#checkpointer.write();
     throw this.#noFiles(scan);
   }
@@ -311,7 +315,7 @@ class RunningJournalTask implements JournalTask {
     this.#ackedPosition = progress.position;
     // An out-of-order ack is counted before its mark arrives, so every mark is urgent while deliveries are in flight.
     const isUnderWay = progress !== this.#reading?.processor.progress;
-    this.#checkpointer.update(progress, { hasShipped: lines > this.#linesCheckpointed });
+    this.#checkpointer.update(progress, { isUrgent: lines > this.#linesCheckpointed });
     if (!isUnderWay) this.#linesCheckpointed = lines;
   }
 

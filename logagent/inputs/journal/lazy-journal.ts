@@ -1,7 +1,5 @@
 import { readdirSync } from "node:fs";
 import { untilAborted } from "../../../base/async/abort.ts";
-import { doubledMs } from "../../../base/async/backoff.ts";
-import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
@@ -9,34 +7,37 @@ import { dataPath } from "../../state/data-files.ts";
 import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
 import { type EntryBacklog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
-import { type DetachedWork, NO_COUNTS, type Sender, type Shipper } from "../task.ts";
+import { type DetachedWork, NO_COUNTS, type Sender, type Shipper, type TaskDeps } from "../task.ts";
+import type { JournalProgress } from "./checkpointer.ts";
 import { isCursorFileName, selectionKey } from "./cursor-file.ts";
 import type { ConfigChange } from "./removed-entries.ts";
 
-const RETRY = { baseMs: 1_000, maxMs: 30_000 };
-
 export function openJournalInput(deps: InputDeps): Input<JournalEntry> {
-  const removals = new JournalRemovals(deps);
+  const changes = new JournalChanges(deps);
   return {
     start: (entry, sender) =>
       startLazyTask(entry, { ...deps, ...sender }, async (options) => {
-        await untilAborted(removals.done, options);
-        return (await import("./journal-task.ts")).startJournalTask;
+        await untilAborted(changes.done, options);
+        const { startJournalTask } = await import("./journal-task.ts");
+        const inherited = changes.inherited.get(entry.path);
+        return (_: JournalEntry, taskDeps: TaskDeps) => startJournalTask(entry, { ...taskDeps, inherited });
       }),
-    detachedWork: removals,
+    detachedWork: changes,
   };
 }
 
-/** Runs removed-entries.ts for each config that may have lost or edited a journal entry. New tasks and the watermarks wait for that. */
-class JournalRemovals implements DetachedWork {
+/** Runs removed-entries.ts for each config that selects other journal messages. New tasks and the watermarks wait for that. */
+class JournalChanges implements DetachedWork {
   readonly statuses = [];
   readonly endedCounts = NO_COUNTS;
   /** Never rejects. */
   done = Promise.resolve();
+  /** By entry. A full disk may have kept these from their cursor files. */
+  inherited: ReadonlyMap<string, JournalProgress> = new Map();
   readonly #deps: InputDeps;
   readonly #closed = new AbortController();
-  /** Those of the last config. */
-  #selections: ReadonlySet<string> | undefined;
+  /** Those of the newest config. */
+  #entries: readonly JournalEntry[] | undefined;
   #pending = 0;
 
   constructor(deps: InputDeps) {
@@ -48,14 +49,16 @@ class JournalRemovals implements DetachedWork {
   }
 
   setEntries(all: readonly Entry[], _: Sender, settled: () => Promise<void>): void {
-    const entries = all.filter((entry) => isOfKind(entry, "journal"));
-    const before = this.#selections;
-    this.#selections = new Set(entries.map(({ path, journal }) => selectionKey(path, journal)));
-    if (before === undefined ? !this.#hasCursors() : before.isSubsetOf(this.#selections)) return;
-    const change = { entries, atMs: this.#deps.clock.wallMs(), isFirst: before === undefined };
+    const isFirst = this.#entries === undefined;
+    const before = selectionsOf(this.#entries ?? []);
+    this.#entries = all.filter((entry) => isOfKind(entry, "journal"));
+    const after = selectionsOf(this.#entries);
+    const hasRemoved = !before.isSubsetOf(after);
+    if (!hasRemoved && !((isFirst || after.size > before.size) && this.#hasCursors())) return;
+    const change = { atMs: this.#deps.clock.wallMs(), isFirst };
     this.#pending += 1;
     this.done = this.done.then(async () => {
-      await this.#apply(change, settled);
+      await this.#apply(change, hasRemoved ? settled() : Promise.resolve());
       this.#pending -= 1;
     });
   }
@@ -82,22 +85,24 @@ class JournalRemovals implements DetachedWork {
     return unlessSystemError(() => readdirSync(this.#folder))?.some(isCursorFileName) === true;
   }
 
-  async #apply(change: ConfigChange, settled: () => Promise<void>): Promise<void> {
-    const { clock, logger } = this.#deps;
+  async #apply(change: Omit<ConfigChange, "entries">, stopped: Promise<void>): Promise<void> {
     const { signal } = this.#closed;
-    for (let failures = 0; !signal.aborted; failures++) {
-      try {
-        await untilAborted(settled(), { signal });
-        const { retireRemovedEntries } = await import("./removed-entries.ts");
-        return await retireRemovedEntries(change, { ...this.#deps, signal });
-      } catch (error) {
-        if (signal.aborted) return;
-        logger.error(
+    try {
+      await untilAborted(stopped, { signal });
+      const { handOverCursors } = await import("./removed-entries.ts");
+      // A config that was undone meanwhile has never run.
+      const entries = this.#entries ?? [];
+      this.inherited = await handOverCursors({ ...change, entries }, { ...this.#deps, signal });
+    } catch (error) {
+      if (!signal.aborted)
+        this.#deps.logger.error(
           { reason: errorMessage(error) },
-          "cannot hand over the position of a removed journal entry",
+          "removed journal entries are not accounted for",
         );
-        await sleepUnlessAborted(clock, doubledMs(failures, RETRY), { signal });
-      }
     }
   }
+}
+
+function selectionsOf(entries: readonly JournalEntry[]): ReadonlySet<string> {
+  return new Set(entries.map(({ path, journal }) => selectionKey(path, journal)));
 }

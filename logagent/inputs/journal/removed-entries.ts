@@ -1,7 +1,7 @@
-// An edit of the filters counts as removing one entry and adding another. The entries that a config adds
-// continue where those that it removes have stopped. Waiting messages that none of them selects are a gap.
+// An edit of an entry's filters counts as removing one entry and adding another. An added entry with `from: end` continues where
+// a removed one with its topic has stopped. Waiting messages that no added entry will ship are a gap.
 //
-// A cursor file has `configured` until this module has accounted for its entry, so a change during a stop is handled too.
+// The cursor files say which entries have run last, so a change during a stop is handled too.
 
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,15 +13,16 @@ import { dataPath } from "../../state/data-files.ts";
 import { type JournalProgress, type Owner, ownerOf, progressFile, progressPath } from "./checkpointer.ts";
 import { parseCursor } from "./cursor.ts";
 import { isCursorFileName, selectionKey } from "./cursor-file.ts";
-import { ExportParser, fieldOf, type JournalRecord } from "./export-parser.ts";
+import { ExportParser, fieldOf } from "./export-parser.ts";
 import { FILTER_FIELDS, JournalFilter } from "./journal-filter.ts";
 import { JournalScanner } from "./journal-scanner.ts";
 import type { JournalDeps } from "./journal-task.ts";
 import { followJournal } from "./journalctl.ts";
 import { NO_LOSSES } from "./losses.ts";
 import { startCursorOf, unreadFiles, wasRead } from "./position.ts";
+import type { ParsedEntry } from "./seek.ts";
 
-/** A healthy task has not read the newest messages yet, and these are no backlog. */
+/** A task that keeps up has not read the newest messages yet, and these are no backlog. */
 const READ_WITHIN_MS = 2_000;
 /** After this time, an unfinished search for waiting messages is a possible loss. */
 const SEARCH_MS_MAX = 60_000;
@@ -36,33 +37,67 @@ export interface ConfigChange {
 }
 
 type Stored = Owner & JournalProgress;
-type Removed = Stored & { readonly configured: NonNullable<Owner["configured"]> };
+type Removed = Stored & { readonly lastRun: NonNullable<Owner["lastRun"]> };
 type Deps = Pick<JournalDeps, "config" | "allow" | "onMissing"> & Abortable;
 
-/** Call this once the removed tasks have stopped, and before the added ones start. Throws if a cursor can't be written. */
-export async function retireRemovedEntries(change: ConfigChange, deps: Deps): Promise<void> {
+interface Added {
+  readonly entry: JournalEntry;
+  /** Its own cursor, or an inherited one. Undefined if it starts at `from`. */
+  readonly start: Stored | undefined;
+}
+
+/**
+ * Call this once the removed tasks have stopped, and before the added ones start. Returns the inherited cursors by entry. If a file
+ * can't be written, the next change or run repeats the rest. Rejects with the signal's reason.
+ */
+export async function handOverCursors(
+  change: ConfigChange,
+  deps: Deps,
+): Promise<ReadonlyMap<string, Stored>> {
   const { dataDir } = deps.config;
-  const write = (stored: Stored) => progressFile(disk, progressPath(dataDir, stored.entry)).write(stored);
   const cursors = await readCursors(dataDir);
-  const isUnchanged = ({ path, journal }: JournalEntry) => {
-    const filter = cursors.get(path)?.configured?.filter;
-    return filter !== undefined && selectionKey(path, filter) === selectionKey(path, journal);
-  };
-  const kept = new Set(change.entries.filter(isUnchanged).map(({ path }) => path));
-  const removed = cursors
-    .values()
-    .filter((one): one is Removed => one.configured !== undefined && !kept.has(one.entry));
-  for (const [directory, ofJournal] of Map.groupBy(removed, (one) => one.directory)) {
-    const added = change.entries.filter(
-      ({ path, journal }) => journal.directory === directory && !kept.has(path),
-    );
-    for (const one of ofJournal)
-      if (!one.configured.isFinished) await reportBacklog(one, added, change, deps);
-    const earliest = ofJournal.reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a));
-    for (const entry of added.filter(({ path, from }) => from === "end" && !cursors.has(path)))
-      await write({ ...earliest, ...ownerOf(entry), losses: NO_LOSSES });
-    for (const one of ofJournal) await write({ ...one, configured: undefined });
+  const { removed, added } = compare(change.entries, cursors);
+  for (const one of removed) await reportBacklog(one, added, change, deps);
+  const inherited = added.flatMap(({ entry, start }) =>
+    start === cursors.get(entry.path) ? [] : (start ?? []),
+  );
+  const retired = removed.map((one) => ({ ...one, lastRun: { removedAtMs: change.atMs, ...one.lastRun } }));
+  try {
+    for (const one of [...inherited, ...retired])
+      await progressFile(disk, progressPath(dataDir, one.entry)).write(one);
+  } catch (error) {
+    // The tasks report a failing data disk.
+    unlessCoded(error);
   }
+  return new Map(inherited.map((one) => [one.entry, one]));
+}
+
+/** `removed` also has an earlier removal of an entry that is back with other filters. */
+function compare(
+  entries: readonly JournalEntry[],
+  cursors: ReadonlyMap<string, Stored>,
+): { readonly removed: readonly Removed[]; readonly added: readonly Added[] } {
+  const byPath = new Map(entries.map((entry) => [entry.path, entry]));
+  const selectsAlike = ({ path, journal }: JournalEntry, lastRun: Owner["lastRun"]) =>
+    lastRun !== undefined && selectionKey(path, lastRun.filter) === selectionKey(path, journal);
+  const removed = [...cursors.values()].filter((one): one is Removed => {
+    const entry = byPath.get(one.entry);
+    if (one.lastRun === undefined) return false;
+    return entry === undefined ? one.lastRun.removedAtMs === undefined : !selectsAlike(entry, one.lastRun);
+  });
+  const predecessors = removed
+    .filter(({ lastRun }) => lastRun.removedAtMs === undefined)
+    .sort((a, b) => (a.position?.last?.timeUs ?? 0) - (b.position?.last?.timeUs ?? 0));
+  const added = entries.flatMap((entry) => {
+    const own = cursors.get(entry.path);
+    if (selectsAlike(entry, own?.lastRun) && own?.lastRun?.removedAtMs === undefined) return [];
+    if (own !== undefined || entry.from !== "end") return { entry, start: own };
+    const earliest = predecessors.find(
+      ({ directory, lastRun }) => directory === entry.journal.directory && lastRun.topic === entry.topic,
+    );
+    return { entry, start: earliest && { ...earliest, ...ownerOf(entry), losses: NO_LOSSES } };
+  });
+  return { removed, added };
 }
 
 /** By entry. An entry's own task reports a cursor that it can't use. */
@@ -79,33 +114,43 @@ async function readCursors(dataDir: string): Promise<ReadonlyMap<string, Stored>
 
 async function reportBacklog(
   removed: Removed,
-  added: readonly JournalEntry[],
-  { entries, atMs, isFirst }: ConfigChange,
+  added: readonly Added[],
+  { atMs, isFirst }: ConfigChange,
   deps: Deps,
 ): Promise<void> {
-  const { entry, configured } = removed;
-  // A named entry moves its cursor past the messages.
-  const closesBy = entries.some(({ path }) => path === entry) ? undefined : "return";
-  const lines = { entry, path: entry, topic: configured.topic, closesBy } as const;
-  const possible = (why: string) =>
-    ({ ...lines, fate: "possibly-lost", cause: `possible loss (${why})` }) as const;
-  const before = new JournalFilter(configured.filter);
-  const after = added.map(({ journal }) => new JournalFilter(journal));
+  const { entry: path, directory, lastRun } = removed;
+  if (lastRun.stop === "final") return;
+  // An entry that has kept its name moves its cursor past the messages.
+  const closesBy = added.some(({ entry }) => entry.path === path) ? undefined : "return";
+  const report = (fate: "deselected" | "possibly-lost", cause: string) =>
+    deps.onMissing?.({ entry: path, path, topic: lastRun.topic, closesBy, fate, cause });
+  const untilMs = (lastRun.removedAtMs ?? atMs) - (lastRun.stop === "behind" ? 0 : READ_WITHIN_MS);
+  const filter = new JournalFilter(lastRun.filter);
+  const takers = added.filter(({ entry }) => entry.journal.directory === directory).map(willShip);
   try {
-    for await (const record of unreadMessages(removed, (atMs - READ_WITHIN_MS) * 1000, deps)) {
-      if (!before.matches(record) || after.some((filter) => filter.matches(record))) continue;
-      return deps.onMissing?.(
-        isFirst
-          ? possible("it has unread messages, and no entry selects them any more")
-          : { ...lines, fate: "deselected", cause: "not shipped (no entry selects it any more)" },
-      );
+    for await (const message of unreadMessages(removed, untilMs * 1000, deps)) {
+      if (!filter.matches(message.record) || takers.some((takes) => takes(message))) continue;
+      return isFirst && lastRun.stop !== "behind"
+        ? report(
+            "possibly-lost",
+            "possible loss (it has unread messages, and no entry selects them any more)",
+          )
+        : report("deselected", "not shipped (no entry selects it any more)");
     }
   } catch (error) {
     deps.signal.throwIfAborted();
-    deps.onMissing?.(
-      possible(`the entry was removed, and its journal is unreadable: ${errorMessage(error)}`),
+    report(
+      "possibly-lost",
+      `possible loss (the entry was removed, and its journal is unreadable: ${errorMessage(error)})`,
     );
   }
+}
+
+function willShip({ entry, start }: Added): (message: Omit<ParsedEntry, "isCopy">) => boolean {
+  const filter = new JournalFilter(entry.journal);
+  const position = start?.position;
+  return ({ record, cursor }) =>
+    filter.matches(record) && (position === undefined ? entry.from !== "end" : !wasRead(position, cursor));
 }
 
 /** The messages after an entry's position, with only the fields of the filters. Throws if some may be unreadable. */
@@ -113,25 +158,23 @@ async function* unreadMessages(
   { directory: root, position }: Stored,
   untilUs: number,
   deps: Deps,
-): AsyncGenerator<JournalRecord> {
-  const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(SEARCH_MS_MAX)]);
+): AsyncGenerator<Omit<ParsedEntry, "isCopy">> {
   // An entry that has never found its journal was a mistake.
   if (position === undefined) return;
+  const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(SEARCH_MS_MAX)]);
   const { files, unreadable } = await new JournalScanner(root, deps.allow).scan();
   if (unreadable !== undefined) throw unreadable;
   for (const [directory, unread] of Map.groupBy(unreadFiles(position, files), (file) => file.directory)) {
     const following = { directory, cursor: startCursorOf(position, unread)?.text, fields: FILTER_FIELDS };
     const parser = new ExportParser();
-    for await (const chunk of followJournal({ ...following, isOnce: true }, { signal }))
-      for (const record of parser.push(chunk)) {
-        const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
-        if (cursor.timeUs < untilUs && !wasRead(position, cursor)) yield record;
-      }
+    for await (const chunk of followJournal({ ...following, isOnce: true }, { signal })) {
+      const messages = parser
+        .push(chunk)
+        .map((record) => ({ record, cursor: parseCursor(fieldOf(record, "__CURSOR") ?? "") }));
+      yield* messages.filter(({ cursor }) => cursor.timeUs < untilUs && !wasRead(position, cursor));
+      if (messages.length > 0 && messages.every(({ cursor }) => cursor.timeUs >= untilUs)) break;
+    }
   }
-}
-
-function timeOf({ position }: Stored): number {
-  return position?.last?.timeUs ?? 0;
 }
 
 function unlessCoded(error: unknown): undefined {
