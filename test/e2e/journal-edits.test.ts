@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { cursorFileName } from "../../logagent/inputs/journal/cursor-file.ts";
 import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../support/harness.ts";
@@ -167,7 +168,7 @@ test("an entry with another topic starts at the end, and leaves the backlog as a
 test("an entry keeps shipping if the cursor of a removed one can't be written", async () => {
   await using host = await openHost("main");
   await host.collect(["app", "cron"]);
-  const folder = `${host.agent.logs}/../data/checkpoints`;
+  const folder = `${dirname(host.agent.configFile)}/data/checkpoints`;
   await eventually(() => mkdirSync(`${folder}/${cursorFileName("journal:main")}.tmp`));
   await host.put(["app"]);
   await eventually(async () => assert.match(await host.agent.tasks(), /cursor/));
