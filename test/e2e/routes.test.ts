@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
+import { CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
 import { sharedKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { consumeAll } from "../support/kafka/consume.ts";
-import { eventually, runBin } from "../support/process.ts";
+import { eventually, runBin, temporaryFolder } from "../support/process.ts";
 
 const LONG_WAIT = { timeoutMs: 90_000 };
 const LEVELS = ["info", "error", "debug", "info", "audit"];
@@ -98,3 +98,25 @@ for (const delivery of ["at-least-once", "exactly-once"]) {
     assert.equal(code, 0, stdout);
   });
 }
+
+test("an entry that is removed during a stop leaves a gap in the topics of its routes", async () => {
+  await using store = await startLogstore();
+  const sink = { type: "file", path: temporaryFolder("out") };
+  await using agent = await startAgent({ endpoint: store.endpoint, sink });
+  await using client = openClient(store.endpoint);
+  const watermark = (topic: string) =>
+    runBin("logctl", ["--endpoints", store.endpoint, "watermark", "--wait=1m", `--topic=${topic}`]);
+  const file = path.join(agent.logs, "a.log");
+  const other = { path: path.join(agent.logs, "b.log"), topic: "errors" };
+  const routes = [{ topic: "errors", when: { level: "error" } }];
+  appendFileSync(file, "level=info\n");
+  await putConfig(client, agent, [other, { path: file, topic: "main", parse: { preset: "logfmt" }, routes }]);
+  await eventually(async () => assert.equal((await watermark("main")).code, 0));
+  await agent.running().stop();
+  appendFileSync(file, "level=error\n");
+  await client.put(CONFIG_KEY, JSON.stringify([other]), { signal: AbortSignal.timeout(20_000) });
+  await agent.restart();
+  const { code, stdout } = await watermark("errors");
+  assert.equal(code, 5, stdout);
+  assert.match(stdout, /it changed unread/);
+});

@@ -38,8 +38,9 @@ interface RecorderDeps {
   readonly savedAtMs: number;
   /** 0, unless this run is the first with a ledger. */
   readonly ledgerSinceMs: number;
-  /** An entry that runs, or has run lately. */
   readonly entryAt: (path: string) => Entry | undefined;
+  /** The topics of the routes of an entry that has run lately, in this run or an earlier one. */
+  readonly lastRoutesOf: (path: string) => readonly string[];
   /** As of the last measurement. Lines that go missing were written after it, or they would have been accounted for already. */
   readonly watermarkOf: (lines: Pick<MissingLines, "entry" | "topic">) => number;
   /** Lines are owed again. */
@@ -137,14 +138,17 @@ export class FateRecorder {
     file = "",
   }: Pick<MissingLines, "entry" | "topic"> & Partial<MissingLines>): readonly string[] {
     const { name, checkpoints, scanned } = this.#sink;
+    if (fate === "rejected") return [qualifiedPattern(name, topic)];
+    const qualified = (topics: readonly string[]) => [
+      ...new Set(topics.map((one) => qualifiedPattern(name, one))),
+    ];
     const entry = this.#deps.entryAt(entryPath);
-    if (entry === undefined || fate === "rejected") return [qualifiedPattern(name, topic)];
+    if (entry === undefined) return qualified([topic, ...this.#deps.lastRoutesOf(entryPath)]);
     const checkpoint = checkpoints.everNamed(file);
     const byMetadata = () =>
       (checkpoint && scanned.get(entryPath)?.settings.owedTopicOf(checkpoint)) ?? entry.topic;
     const own = isFileEntry(entry) && hasMetadata(entry) ? byMetadata() : topic;
-    const topics = own === NO_TOPIC ? [] : topicsOfEntry({ ...entry, topic: own });
-    return [...new Set(topics.map((one) => qualifiedPattern(name, one)))];
+    return own === NO_TOPIC ? [] : qualified(topicsOfEntry({ ...entry, topic: own }));
   }
 
   /** The topics of the files that may grow or have a backlog. */

@@ -10,6 +10,8 @@ const fileSchema = hostWatermarksSchema.extend({
   entries: z.array(z.tuple([z.string(), z.number()])),
   /** The keys in `entries` that the config still had. */
   running: z.array(z.string()).optional(),
+  /** By key in `entries`: the topics of its routes. */
+  routes: z.array(z.tuple([z.string(), z.array(z.string())])).optional(),
   ledger: z.array(itemSchema).optional(),
   /** See `RunOutcome`. */
   failedSinceMs: z.number().optional(),

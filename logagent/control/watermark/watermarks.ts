@@ -1,6 +1,6 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { counted } from "../../../base/text/format.ts";
-import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
 import {
@@ -77,7 +77,7 @@ export class Watermarks {
   /** The keys that the last run ended with, until this run has compared them with its config. */
   readonly #ofLastRun: Set<string>;
   /** By {@link entryKey}. The backlog of a removed entry was meant for its routes. */
-  readonly #configs = new Map<string, Entry>();
+  readonly #routes: Map<string, string[]>;
   /** From before a task began to stop. */
   readonly #obstacles = new WeakMap<Shipper, Problem | undefined>();
   readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
@@ -88,6 +88,7 @@ export class Watermarks {
     this.#deps = deps;
     this.#topics = saved?.topics ?? [];
     this.#entries = new Map(saved?.entries);
+    this.#routes = new Map(saved?.routes);
     this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
@@ -113,6 +114,7 @@ export class Watermarks {
     return {
       ...this.summary,
       entries: [...this.#entries],
+      routes: [...this.#routes],
       running: [...this.#ofLastRun.union(this.#running)],
       ledger: this.#deps.ledger.items,
     };
@@ -156,7 +158,7 @@ export class Watermarks {
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
-      this.#configs.delete(key);
+      this.#routes.delete(key);
     }
     return all;
   }
@@ -192,7 +194,8 @@ export class Watermarks {
       ...this.#deps,
       savedAtMs: saved?.savedAtMs ?? 0,
       ledgerSinceMs: saved?.ledger === undefined ? this.#barrier.wallMs - BEHIND_MS : 0,
-      entryAt: (path) => sink.supervisor.entryAt(path) ?? this.#configs.get(entryKey(sink.name, path)),
+      entryAt: (path) => sink.supervisor.entryAt(path),
+      lastRoutesOf: (path) => this.#routes.get(entryKey(sink.name, path)) ?? [],
       watermarkOf: (lines) => this.#watermarkOf(sink.name, lines),
       onReturn: () => {
         this.#barrier = this.#newBarrier(true);
@@ -336,7 +339,8 @@ export class Watermarks {
     );
     const key = entryKey(sink, entry.path);
     this.#running.set(key, task);
-    this.#configs.set(key, entry);
+    if (entry.routes === undefined) this.#routes.delete(key);
+    else this.#routes.set(key, topicsOfEntry(entry).slice(1));
     this.#entries.delete(key);
     this.#entries.set(key, earliestOf(all)?.throughMs ?? 0);
     return all;
