@@ -17,7 +17,7 @@ const storedSchema = z.object({
     .object({
       topic: z.string(),
       filter: journalField,
-      /** `behind`: it has left messages that it had read. `final`: a final stop or `--once`. Absent after any other end. */
+      /** `behind`: it has left messages that it had read. `final`: a final stop or `--once` has drained it. Absent after any other end. */
       stop: z.enum(["behind", "final"]).optional(),
       /** Set once its removal is accounted for. */
       removedAtMs: z.number().optional(),
