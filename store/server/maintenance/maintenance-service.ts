@@ -121,6 +121,8 @@ async function alarm(
     const { revision, response } = await proposals.propose("alarm", bytes, context);
     return headers.prepend(revision, response);
   }
+  // A follower may not have applied a disarm yet. Unlike etcd's, a member without a leader still says what it knows.
+  if (replica.status.leader !== NONE) await replica.readIndex(context);
   const alarms = replica.state.alarms.filter(
     (raised) => wanted === AlarmType.NONE || raised.alarm === wanted,
   );

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  AlarmResponse,
+  AlarmType,
   DowngradeRequest,
   DowngradeResponse,
   HashRequest,
@@ -11,6 +15,7 @@ import {
   PutResponse,
 } from "../../../../../store/proto/gen/rpc.ts";
 import { MemberFixture } from "../member-fixture.ts";
+import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
 
 const VALIDATE = 0;
 const ENABLE = 1;
@@ -55,4 +60,19 @@ test("Hash is equal for equal requests, and differs after a lease grant", async 
   assert.notEqual((await hash(other)).hash, withLease.hash);
   await other.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], grant);
   assert.equal((await hash(other)).hash, withLease.hash);
+});
+
+test("a follower that is behind lists the cluster's alarms [slow]", async () => {
+  await using fixture = await MembersFixture.open({ electionMs: 3_000 });
+  const leader = await fixture.leader();
+  const [follower] = (await fixture.followers()) as [FixtureMember];
+  const call = (member: FixtureMember, action: AlarmRequest_AlarmAction) =>
+    member.call("Maintenance/Alarm", [AlarmRequest, AlarmResponse], { action, alarm: AlarmType.NOSPACE });
+  fixture.partition(follower);
+  await call(leader, AlarmRequest_AlarmAction.ACTIVATE);
+  const listed = call(follower, AlarmRequest_AlarmAction.GET);
+  // It has received the first request once it answers this one.
+  await follower.status();
+  fixture.heal();
+  assert.deepEqual((await listed).alarms, [{ memberID: 0n, alarm: AlarmType.NOSPACE }]);
 });
