@@ -80,7 +80,7 @@ export interface SinkRuntime extends AsyncDisposable {
 
 export interface SinkRuntimeDeps
   extends Pick<SinkDeps, "observer" | "variables">,
-    Pick<InputDeps, "hashKey" | "standbyPods">,
+    Pick<InputDeps, "hashKey" | "standbyPods" | "otherSinks">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
   readonly heldOf?: ((sink: string) => TailDeps["held"]) | undefined;
@@ -152,6 +152,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
       ),
     held: resources.use(deps.heldOf?.(name) ?? new HeldFiles()),
     standbyPods: deps.standbyPods,
+    otherSinks: deps.otherSinks,
     onFound: (checkpoint, goneAtMs) =>
       deps.ledger.found({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) }, goneAtMs),
     stopGoal: () => stopGoal,
@@ -227,6 +228,7 @@ export function openSupervisor(
     InputDeps,
     | "held"
     | "standbyPods"
+    | "otherSinks"
     | "onFound"
     | "flush"
     | "deliveries"

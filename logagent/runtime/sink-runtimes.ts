@@ -16,7 +16,8 @@ import { openFilesLimit } from "./open-files-limit.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer" | "ledger"> {
+export interface SinkRuntimesDeps
+  extends Omit<SinkRuntimeDeps, "name" | "observer" | "ledger" | "otherSinks"> {
   readonly observerOf: (name: string) => Omit<SinkObserver, "onGone" | "onOpenFile">;
 }
 
@@ -98,7 +99,8 @@ export class SinkRuntimes implements AsyncDisposable {
         onGone: (error) => gone.abort(error),
         onOpenFile: (topic) => deps.own.addTopics([topic]),
       };
-      const parts = { ...deps, name, log, observer, ledger };
+      const otherSinks = () => all.filter((one) => one.name !== name);
+      const parts = { ...deps, name, log, observer, ledger, otherSinks };
       all.push(resources.use(await openSinkRuntime(configOfSink(shared, name), parts)));
     }
     return new SinkRuntimes(all, gone.signal, resources.move());

@@ -4,6 +4,7 @@ import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
+import { TestJournal } from "../support/journal.ts";
 import { type KafkaServer, sharedKafka, startKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../support/process.ts";
@@ -113,6 +114,48 @@ test("a cluster that is down holds up no other, and gets every line when it is b
   const explained = await runBin("logagent", ["explain", at("secret.log"), "--sink", "dr", ...args]);
   assert.match(explained.stdout, /--sink default/);
 });
+
+for (const [sinks, expected] of [
+  [["dr"], ["unread", "new"]],
+  [["default", "dr"], ["new"]],
+] as const)
+  test(`with "from": "end", the new sink of ${sinks.join(" and ")} gets the lines ${expected.join(" and ")}`, async () => {
+    const kafka = await sharedKafka();
+    const topics = ["grown", "rotated", "journal"].map((name) => uniqueTopic(name));
+    await Promise.all(topics.map((one) => kafka.createTopic(one)));
+    const folder = temporaryFolder("switch");
+    const at = (name: string) => path.join(folder, name);
+    const journal = new TestJournal(at("journal"));
+    const sources = [
+      { path: at("a.log") },
+      { path: at("b.log") },
+      { journal: { directory: journal.folder } },
+    ];
+    function write(line: string) {
+      for (const name of ["a.log", "b.log"]) appendFileSync(at(name), `${line}\n`);
+      journal.write([{ MESSAGE: line }]);
+    }
+    async function run(names: readonly string[]) {
+      const config = {
+        collect: sources.map((one, n) => ({ ...one, topic: topics[n], from: "end", sinks: names })),
+        sink: { type: "file", path: "out" },
+        sinks: { dr: { brokers: kafka.brokers } },
+        ...{ dataDir: "data", allow: ["**"], http: "off" },
+      };
+      writeFileSync(at("agent.yaml"), JSON.stringify(config));
+      await runBin("logagent", ["run", "--once", "--config", at("agent.yaml")]);
+    }
+    write("old");
+    await run(["default"]);
+    write("shipped");
+    await run(["default"]);
+    renameSync(at("b.log"), at("b.log.1"));
+    write("unread");
+    await run(sinks);
+    write("new");
+    await run(sinks);
+    for (const topic of topics) assert.deepEqual(await linesUpTo(kafka, topic, "new"), expected, topic);
+  });
 
 test("logagent run ships a glob without any config file, and resumes after a restart", async () => {
   const kafka = await sharedKafka();

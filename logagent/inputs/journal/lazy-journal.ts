@@ -82,7 +82,12 @@ class JournalChanges implements DetachedWork {
   }
 
   #hasCursors(): boolean {
-    return unlessSystemError(() => readdirSync(this.#folder))?.some(isCursorFileName) === true;
+    const { otherSinks } = this.#deps;
+    return [this.#deps, ...(otherSinks?.() ?? [])]
+      .flatMap(
+        ({ config }) => unlessSystemError(() => readdirSync(dataPath(config.dataDir, "checkpoints"))) ?? [],
+      )
+      .some(isCursorFileName);
   }
 
   async #apply(change: Omit<ConfigChange, "entries">, stopped: Promise<void>): Promise<void> {

@@ -1,5 +1,6 @@
 // An edit of an entry's filters counts as removing one entry and adding another. An added entry with `from: end` continues where
-// a removed one with its topic has stopped. Waiting messages that no added entry will ship are a gap.
+// a removed one with its topic has stopped, or where it has stopped in the sinks that it leaves. Waiting messages that no added
+// entry will ship are a gap.
 //
 // The cursor files say which entries have run last, so a change during a stop is handled too.
 
@@ -9,7 +10,9 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { nodeDisk as disk } from "../../../base/fs/node-disk.ts";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
+import { shipsTo } from "../../../conf/collect/sink-names.ts";
 import { dataPath } from "../../state/data-files.ts";
+import type { TaskDeps } from "../task.ts";
 import { type JournalProgress, type Owner, ownerOf, progressFile, progressPath } from "./checkpointer.ts";
 import { parseCursor } from "./cursor.ts";
 import { isCursorFileName, selectionKey } from "./cursor-file.ts";
@@ -38,7 +41,7 @@ export interface ConfigChange {
 
 type Stored = Owner & JournalProgress;
 type Removed = Stored & { readonly lastRun: NonNullable<Owner["lastRun"]> };
-type Deps = Pick<JournalDeps, "config" | "allow" | "onMissing"> & Abortable;
+type Deps = Pick<JournalDeps, "config" | "allow" | "onMissing"> & Pick<TaskDeps, "otherSinks"> & Abortable;
 
 interface Added {
   readonly entry: JournalEntry;
@@ -56,7 +59,7 @@ export async function handOverCursors(
 ): Promise<ReadonlyMap<string, Stored>> {
   const { dataDir } = deps.config;
   const cursors = await readCursors(dataDir);
-  const { removed, added } = compare(change.entries, cursors);
+  const { removed, added } = compare(change.entries, cursors, await cursorsInFormerSinks(change, deps));
   for (const one of removed) await reportBacklog(one, added, change, deps);
   const inherited = added.flatMap(({ entry, start }) =>
     start === cursors.get(entry.path) ? [] : (start ?? []),
@@ -76,6 +79,7 @@ export async function handOverCursors(
 function compare(
   entries: readonly JournalEntry[],
   cursors: ReadonlyMap<string, Stored>,
+  inFormerSinks: readonly Stored[],
 ): { readonly removed: readonly Removed[]; readonly added: readonly Added[] } {
   const byPath = new Map(entries.map((entry) => [entry.path, entry]));
   const selectsAlike = ({ path, journal }: JournalEntry, lastRun: Owner["lastRun"]) =>
@@ -85,19 +89,40 @@ function compare(
     if (one.lastRun === undefined) return false;
     return entry === undefined ? one.lastRun.removedAtMs === undefined : !selectsAlike(entry, one.lastRun);
   });
-  const predecessors = removed
-    .filter(({ lastRun }) => lastRun.removedAtMs === undefined)
-    .sort((a, b) => (a.position?.last?.timeUs ?? 0) - (b.position?.last?.timeUs ?? 0));
+  const predecessors = removed.filter(({ lastRun }) => lastRun.removedAtMs === undefined).sort(byPosition);
   const added = entries.flatMap((entry) => {
     const own = cursors.get(entry.path);
     if (selectsAlike(entry, own?.lastRun) && own?.lastRun?.removedAtMs === undefined) return [];
     if (own !== undefined || entry.from !== "end") return { entry, start: own };
-    const earliest = predecessors.find(
-      ({ directory, lastRun }) => directory === entry.journal.directory && lastRun.topic === entry.topic,
-    );
-    return { entry, start: earliest && { ...earliest, ...ownerOf(entry), losses: NO_LOSSES } };
+    const start = [
+      ...predecessors.filter(({ lastRun }) => lastRun.topic === entry.topic),
+      ...inFormerSinks.filter((one) => one.entry === entry.path),
+    ].find(({ directory }) => directory === entry.journal.directory);
+    return { entry, start: start && { ...start, ...ownerOf(entry), losses: NO_LOSSES } };
   });
   return { removed, added };
+}
+
+function byPosition(a: Stored, b: Stored): number {
+  return (a.position?.last?.timeUs ?? 0) - (b.position?.last?.timeUs ?? 0);
+}
+
+/** The cursors of the entries that have left all other sinks in which they have one. The furthest comes first. */
+async function cursorsInFormerSinks({ entries }: ConfigChange, deps: Deps): Promise<readonly Stored[]> {
+  const sinks = await Promise.all(
+    (deps.otherSinks?.() ?? []).map(async ({ name, config }) => ({
+      name,
+      cursors: await readCursors(config.dataDir),
+    })),
+  );
+  return entries.flatMap((entry) => {
+    const former = sinks.filter(({ cursors }) => cursors.has(entry.path));
+    if (former.some(({ name }) => shipsTo(entry, name))) return [];
+    return former
+      .flatMap(({ cursors }) => cursors.get(entry.path) ?? [])
+      .sort(byPosition)
+      .reverse();
+  });
 }
 
 /** By entry. An entry's own task reports a cursor that it can't use. */

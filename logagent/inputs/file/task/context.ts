@@ -56,6 +56,8 @@ export interface TailDeps {
   readonly flush?: FlushSchedule | undefined;
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
+  /** The agent's other sinks. A new entry with `from: end` continues where they have stopped. */
+  readonly otherSinks?: (() => readonly OtherSink[]) | undefined;
   /** Absent if nothing can ask for them, because the agent has no store. */
   readonly deliveries?: Pick<DeliveryLog, "prepare" | "add" | "sentWritten"> | undefined;
   /** Absent if nothing reports the volume. */
@@ -96,6 +98,12 @@ export interface TailDeps {
   readonly volumes?: LinkedVolumes;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+interface OtherSink {
+  readonly name: string;
+  readonly config: { readonly dataDir: string };
+  readonly checkpoints: Pick<CheckpointStore, "appliedAtMs" | "hasPath" | "find">;
 }
 
 /** What a task needs of the pod volumes that are linked into the data directory. */
