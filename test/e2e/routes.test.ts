@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { CONFIG_KEY, openClient, putConfig, startAgent, startLogstore } from "../support/harness.ts";
@@ -99,24 +99,42 @@ for (const delivery of ["at-least-once", "exactly-once"]) {
   });
 }
 
-test("an entry that is removed during a stop leaves a gap in the topics of its routes", async () => {
+test("an entry that is removed during a stop leaves a gap in the topics of its routes and labels", async () => {
   await using store = await startLogstore();
   const sink = { type: "file", path: temporaryFolder("out") };
   await using agent = await startAgent({ endpoint: store.endpoint, sink });
   await using client = openClient(store.endpoint);
   const watermark = (topic: string) =>
     runBin("logctl", ["--endpoints", store.endpoint, "watermark", "--wait=1m", `--topic=${topic}`]);
-  const file = path.join(agent.logs, "a.log");
-  const other = { path: path.join(agent.logs, "b.log"), topic: "errors" };
-  const routes = [{ topic: "errors", when: { level: "error" } }];
-  appendFileSync(file, "level=info\n");
-  await putConfig(client, agent, [other, { path: file, topic: "main", parse: { preset: "logfmt" }, routes }]);
-  await eventually(async () => assert.equal((await watermark("main")).code, 0));
+  const ID = "a".repeat(64);
+  const folder = path.join(agent.logs, ID);
+  mkdirSync(folder);
+  const container = { ID, Name: "/app", Config: { Image: "app", Labels: { team: "red" } } };
+  writeFileSync(`${folder}/config.v2.json`, JSON.stringify(container));
+  const write = (log: string) =>
+    appendFileSync(
+      `${folder}/${ID}-json.log`,
+      `${JSON.stringify({ log, stream: "stdout", time: new Date() })}\n`,
+    );
+  const topics = ["errors", "team-red"];
+  const others = topics.map((topic) => ({ path: path.join(agent.logs, `${topic}.log`), topic }));
+  const removed = {
+    path: `${agent.logs}/*/*-json.log`,
+    docker: true,
+    topic: "team-${labels.team}",
+    parse: { preset: "logfmt" },
+    routes: [{ topic: "errors", when: { level: "error" } }],
+  };
+  write("level=info\n");
+  await putConfig(client, agent, [...others, removed]);
+  await eventually(async () => assert.equal((await watermark("team-red")).code, 0));
   await agent.running().stop();
-  appendFileSync(file, "level=error\n");
-  await client.put(CONFIG_KEY, JSON.stringify([other]), { signal: AbortSignal.timeout(20_000) });
+  write("level=error\n");
+  await client.put(CONFIG_KEY, JSON.stringify(others), { signal: AbortSignal.timeout(20_000) });
   await agent.restart();
-  const { code, stdout } = await watermark("errors");
-  assert.equal(code, 5, stdout);
-  assert.match(stdout, /it changed unread/);
+  for (const topic of topics) {
+    const { code, stdout } = await watermark(topic);
+    assert.equal(code, 5, stdout);
+    assert.match(stdout, /it changed unread/);
+  }
 });

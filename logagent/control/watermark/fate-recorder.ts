@@ -21,6 +21,7 @@ import type { Ledger } from "../../state/losses/ledger.ts";
 import type { ItemSource, LedgerItem } from "../../state/losses/ledger-item.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import { nextStep } from "./returns.ts";
+import type { SavedRouting } from "./watermark-file.ts";
 
 /** A longer backlog is not read to see whether it has a newline. */
 const UNFINISHED_BYTES_MAX = 64 * 1024;
@@ -39,8 +40,8 @@ interface RecorderDeps {
   /** 0, unless this run is the first with a ledger. */
   readonly ledgerSinceMs: number;
   readonly entryAt: (path: string) => Entry | undefined;
-  /** The topics of the routes of an entry that has run lately, in this run or an earlier one. */
-  readonly lastRoutesOf: (path: string) => readonly string[];
+  /** For an entry that has run lately, in this run or an earlier one. */
+  readonly lastRoutingOf: (path: string) => SavedRouting | undefined;
   /** As of the last measurement. Lines that go missing were written after it, or they would have been accounted for already. */
   readonly watermarkOf: (lines: Pick<MissingLines, "entry" | "topic">) => number;
   /** Lines are owed again. */
@@ -139,16 +140,15 @@ export class FateRecorder {
   }: Pick<MissingLines, "entry" | "topic"> & Partial<MissingLines>): readonly string[] {
     const { name, checkpoints, scanned } = this.#sink;
     if (fate === "rejected") return [qualifiedPattern(name, topic)];
-    const qualified = (topics: readonly string[]) => [
-      ...new Set(topics.map((one) => qualifiedPattern(name, one))),
-    ];
     const entry = this.#deps.entryAt(entryPath);
-    if (entry === undefined) return qualified([topic, ...this.#deps.lastRoutesOf(entryPath)]);
-    const checkpoint = checkpoints.everNamed(file);
-    const byMetadata = () =>
-      (checkpoint && scanned.get(entryPath)?.settings.owedTopicOf(checkpoint)) ?? entry.topic;
-    const own = isFileEntry(entry) && hasMetadata(entry) ? byMetadata() : topic;
-    return own === NO_TOPIC ? [] : qualified(topicsOfEntry({ ...entry, topic: own }));
+    const { template, routes } = (entry ? routingOf(entry) : this.#deps.lastRoutingOf(entryPath)) ?? {};
+    const byMetadata = () => {
+      const checkpoint = checkpoints.everNamed(file);
+      return checkpoint && scanned.get(entryPath)?.settings.owedTopicOf(checkpoint);
+    };
+    const own = template === undefined ? topic : (byMetadata() ?? template);
+    const topics = own === NO_TOPIC ? [] : topicsOfEntry({ topic: own, routes });
+    return [...new Set(topics.map((one) => qualifiedPattern(name, one)))];
   }
 
   /** The topics of the files that may grow or have a backlog. */
@@ -303,6 +303,13 @@ export class FateRecorder {
     const checkpoint = fate === "skipped" ? undefined : this.#sink.checkpoints.everNamed(file ?? "");
     return { sink: this.#sink.name, entry, path, stream: checkpoint ? streamIdOf(checkpoint) : file, ranges };
   }
+}
+
+/** Undefined if the checkpoints of the entry have all of its topics. */
+export function routingOf(entry: Entry): SavedRouting | undefined {
+  const template = isFileEntry(entry) && hasMetadata(entry) ? entry.topic : undefined;
+  const routes = entry.routes?.map(({ topic }) => ({ topic }));
+  return (template ?? routes) === undefined ? undefined : { template, routes };
 }
 
 export function qualifiedPattern(sink: string, topic: string): string {

@@ -17,9 +17,9 @@ import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import { isOpen, type Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
-import { FateRecorder, qualifiedPattern, type RecordedSink } from "./fate-recorder.ts";
+import { FateRecorder, qualifiedPattern, type RecordedSink, routingOf } from "./fate-recorder.ts";
 import { byTopic, limitedTopics, publishedGaps, TOPICS_MAX } from "./summary.ts";
-import type { SavedWatermarks } from "./watermark-file.ts";
+import type { SavedRouting, SavedWatermarks } from "./watermark-file.ts";
 import { whyBehind } from "./why-behind.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
@@ -76,8 +76,8 @@ export class Watermarks {
   readonly #running = new Map<string, Shipper>();
   /** The keys that the last run ended with, until this run has compared them with its config. */
   readonly #ofLastRun: Set<string>;
-  /** By {@link entryKey}. The backlog of a removed entry was meant for its routes. */
-  readonly #routes: Map<string, string[]>;
+  /** By {@link entryKey}. The checkpoints of a removed entry don't show all topics that its backlog was meant for. */
+  readonly #routings: Map<string, SavedRouting>;
   /** From before a task began to stop. */
   readonly #obstacles = new WeakMap<Shipper, Problem | undefined>();
   readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
@@ -88,7 +88,7 @@ export class Watermarks {
     this.#deps = deps;
     this.#topics = saved?.topics ?? [];
     this.#entries = new Map(saved?.entries);
-    this.#routes = new Map(saved?.routes);
+    this.#routings = new Map(saved?.routings);
     this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
@@ -114,7 +114,7 @@ export class Watermarks {
     return {
       ...this.summary,
       entries: [...this.#entries],
-      routes: [...this.#routes],
+      routings: [...this.#routings],
       running: [...this.#ofLastRun.union(this.#running)],
       ledger: this.#deps.ledger.items,
     };
@@ -158,7 +158,7 @@ export class Watermarks {
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
-      this.#routes.delete(key);
+      this.#routings.delete(key);
     }
     return all;
   }
@@ -195,7 +195,7 @@ export class Watermarks {
       savedAtMs: saved?.savedAtMs ?? 0,
       ledgerSinceMs: saved?.ledger === undefined ? this.#barrier.wallMs - BEHIND_MS : 0,
       entryAt: (path) => sink.supervisor.entryAt(path),
-      lastRoutesOf: (path) => this.#routes.get(entryKey(sink.name, path)) ?? [],
+      lastRoutingOf: (path) => this.#routings.get(entryKey(sink.name, path)),
       watermarkOf: (lines) => this.#watermarkOf(sink.name, lines),
       onReturn: () => {
         this.#barrier = this.#newBarrier(true);
@@ -339,8 +339,9 @@ export class Watermarks {
     );
     const key = entryKey(sink, entry.path);
     this.#running.set(key, task);
-    if (entry.routes === undefined) this.#routes.delete(key);
-    else this.#routes.set(key, topicsOfEntry(entry).slice(1));
+    const routing = routingOf(entry);
+    if (routing === undefined) this.#routings.delete(key);
+    else this.#routings.set(key, routing);
     this.#entries.delete(key);
     this.#entries.set(key, earliestOf(all)?.throughMs ?? 0);
     return all;

@@ -41,7 +41,6 @@ import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { addAmbiguous } from "./ambiguous-files.ts";
-import { endOfOldLines } from "./from-end.ts";
 import type { Step } from "./plan.ts";
 
 /** An entry keeps at most this many checkpoints of shipped and deleted files. The oldest are dropped first. */
@@ -339,8 +338,14 @@ export async function applyLocations(
       continue;
     const stream =
       known?.key === key && known.logPath === result.logPath ? known : locate(known, result, streams);
-    if (startsAtEnd && isMatched && "stats" in result.place)
-      stream.skipTo ??= endOfOldLines(result.logPath, result.place.stats, streams.context);
+    // A log that another entry has followed continues, also in the file that a rotation has put at its path since.
+    if (
+      startsAtEnd &&
+      isMatched &&
+      "stats" in result.place &&
+      ![...deps.checkpoints.ofPath(result.logPath)].some(wasAtPath)
+    )
+      stream.skipTo ??= Number(result.place.stats.size);
     closed.set(stream, result);
     if (result.place.kind === "taken") taken.add(result.logPath);
     if (slice.isOver) await slice.yieldTurn(coverage);
