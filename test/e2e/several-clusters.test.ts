@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import events from "node:events";
-import { appendFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
@@ -12,6 +12,8 @@ import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../supp
 const LONG_WAIT = { timeoutMs: 90_000 };
 const ROUND_LINES = 6_000;
 const PADDING = "x".repeat(1000);
+/** Makes a truncated file longer than it was. */
+const REFILL = "y".repeat(100);
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => from + n);
 
@@ -121,7 +123,7 @@ for (const [sinks, expected] of [
 ] as const)
   test(`with "from": "end", the new sink of ${sinks.join(" and ")} gets the lines ${expected.join(" and ")}`, async () => {
     const kafka = await sharedKafka();
-    const topics = ["grown", "rotated", "journal"].map((name) => uniqueTopic(name));
+    const topics = ["grown", "rotated", "copied", "journal"].map((name) => uniqueTopic(name));
     await Promise.all(topics.map((one) => kafka.createTopic(one)));
     const folder = temporaryFolder("switch");
     const at = (name: string) => path.join(folder, name);
@@ -129,10 +131,11 @@ for (const [sinks, expected] of [
     const sources = [
       { path: at("a.log") },
       { path: at("b.log") },
+      { path: at("c.log*") },
       { journal: { directory: journal.folder } },
     ];
     function write(line: string) {
-      for (const name of ["a.log", "b.log"]) appendFileSync(at(name), `${line}\n`);
+      for (const name of ["a.log", "b.log", "c.log"]) appendFileSync(at(name), `${line}\n`);
       journal.write([{ MESSAGE: line }]);
     }
     async function run(names: readonly string[]) {
@@ -150,11 +153,16 @@ for (const [sinks, expected] of [
     write("shipped");
     await run(["default"]);
     renameSync(at("b.log"), at("b.log.1"));
+    copyFileSync(at("c.log"), at("c.log.1"));
+    writeFileSync(at("c.log"), `${REFILL}\n`);
     write("unread");
     await run(sinks);
     write("new");
     await run(sinks);
-    for (const topic of topics) assert.deepEqual(await linesUpTo(kafka, topic, "new"), expected, topic);
+    for (const [n, topic] of topics.entries()) {
+      const refill = n === 2 && sinks.length === 1 ? [REFILL] : [];
+      assert.deepEqual(await linesUpTo(kafka, topic, "new"), [...refill, ...expected], topic);
+    }
   });
 
 test("logagent run ships a glob without any config file, and resumes after a restart", async () => {

@@ -2,6 +2,7 @@ import { TimeSlice } from "../../../base/async/slice.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import { continueFromOtherSinks } from "./continue-from-sink.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import { commit } from "./registry/commit.ts";
 import { LinkedPaths, reassign } from "./scan/linked-paths.ts";
@@ -14,7 +15,7 @@ import type { TailDeps } from "./task/context.ts";
  */
 export async function followPaths(
   entries: readonly (Pick<FileEntry, "path" | "topic"> & Partial<FileEntry>)[],
-  deps: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans">,
+  deps: Pick<TailDeps, "checkpoints" | "owners" | "clock" | "scans" | "otherSinks">,
 ): Promise<void> {
   const { checkpoints, owners, clock, scans } = deps;
   const widened = entries.filter((entry) => owners.excludesLess(entry) && checkpoints.wasApplied(entry.path));
@@ -23,6 +24,7 @@ export async function followPaths(
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
+    continueFromOtherSinks(byPath.values(), deps);
     const slice = new TimeSlice(clock);
     const linked = new LinkedPaths(deps);
     const { signal } = new AbortController();

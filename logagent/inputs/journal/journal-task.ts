@@ -150,8 +150,9 @@ class RunningJournalTask implements JournalTask {
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
     const { bytesRead, bytesAcked } = this.#shipper.totals;
-    const [position, files] = [this.#ackedPosition, this.#target?.files];
-    const isDrained = position && files && backlogOf(position, files).bytes === 0;
+    const position = this.#ackedPosition;
+    const files = this.#target?.files;
+    const isDrained = position !== undefined && files !== undefined && backlogOf(position, files).bytes === 0;
     const isFinal = isLastRun(this.#deps.stopGoal?.()) && isDrained;
     await this.#checkpointer.write(bytesRead > bytesAcked ? "behind" : isFinal ? "final" : undefined);
   }

@@ -1,6 +1,6 @@
 // An edit of an entry's filters counts as removing one entry and adding another. An added entry with `from: end` continues where
-// a removed one with its topic has stopped, or where it has stopped in the sinks that it leaves. Waiting messages that no added
-// entry will ship are a gap.
+// a removed one with its topic has stopped. An entry that moves here from another sink continues at that sink's cursor. Waiting
+// messages that no added entry will ship are a gap.
 //
 // The cursor files say which entries have run last, so a change during a stop is handled too.
 
@@ -79,7 +79,7 @@ export async function handOverCursors(
 function compare(
   entries: readonly JournalEntry[],
   cursors: ReadonlyMap<string, Stored>,
-  inFormerSinks: readonly Stored[],
+  inFormerSinks: ReadonlyMap<string, readonly Stored[]>,
 ): { readonly removed: readonly Removed[]; readonly added: readonly Added[] } {
   const byPath = new Map(entries.map((entry) => [entry.path, entry]));
   const selectsAlike = ({ path, journal }: JournalEntry, lastRun: Owner["lastRun"]) =>
@@ -96,7 +96,7 @@ function compare(
     if (own !== undefined || entry.from !== "end") return { entry, start: own };
     const start = [
       ...predecessors.filter(({ lastRun }) => lastRun.topic === entry.topic),
-      ...inFormerSinks.filter((one) => one.entry === entry.path),
+      ...(inFormerSinks.get(entry.path) ?? []),
     ].find(({ directory }) => directory === entry.journal.directory);
     return { entry, start: start && { ...start, ...ownerOf(entry), losses: NO_LOSSES } };
   });
@@ -107,22 +107,23 @@ function byPosition(a: Stored, b: Stored): number {
   return (a.position?.last?.timeUs ?? 0) - (b.position?.last?.timeUs ?? 0);
 }
 
-/** The cursors of the entries that have left all other sinks in which they have one. The furthest comes first. */
-async function cursorsInFormerSinks({ entries }: ConfigChange, deps: Deps): Promise<readonly Stored[]> {
+/** By entry: the cursors of those that have left all other sinks in which they have one. The furthest comes first. */
+async function cursorsInFormerSinks(
+  { entries }: ConfigChange,
+  deps: Deps,
+): Promise<ReadonlyMap<string, readonly Stored[]>> {
   const sinks = await Promise.all(
     (deps.otherSinks?.() ?? []).map(async ({ name, config }) => ({
       name,
       cursors: await readCursors(config.dataDir),
     })),
   );
-  return entries.flatMap((entry) => {
-    const former = sinks.filter(({ cursors }) => cursors.has(entry.path));
-    if (former.some(({ name }) => shipsTo(entry, name))) return [];
-    return former
-      .flatMap(({ cursors }) => cursors.get(entry.path) ?? [])
-      .sort(byPosition)
-      .reverse();
+  const left = entries.flatMap((entry) => {
+    const earlier = sinks.filter(({ cursors }) => cursors.has(entry.path));
+    if (earlier.some(({ name }) => shipsTo(entry, name))) return [];
+    return earlier.flatMap(({ cursors }) => cursors.get(entry.path) ?? []);
   });
+  return Map.groupBy(left.sort(byPosition).reverse(), ({ entry }) => entry);
 }
 
 /** By entry. An entry's own task reports a cursor that it can't use. */

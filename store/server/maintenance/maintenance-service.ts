@@ -121,7 +121,7 @@ async function alarm(
     const { revision, response } = await proposals.propose("alarm", bytes, context);
     return headers.prepend(revision, response);
   }
-  // A follower may not have applied a disarm yet. Unlike etcd's, a member without a leader still says what it knows.
+  // A follower may not have applied a disarm yet. Unlike etcd, a member without a leader returns its local alarms.
   if (replica.status.leader !== NONE) await replica.readIndex(context);
   const alarms = replica.state.alarms.filter(
     (raised) => wanted === AlarmType.NONE || raised.alarm === wanted,

@@ -103,7 +103,7 @@ export interface TailDeps {
 interface OtherSink {
   readonly name: string;
   readonly config: { readonly dataDir: string };
-  readonly checkpoints: Pick<CheckpointStore, "appliedAtMs" | "hasPath" | "find">;
+  readonly checkpoints: Pick<CheckpointStore, "appliedAtMs" | "all">;
 }
 
 /** What a task needs of the pod volumes that are linked into the data directory. */
