@@ -54,10 +54,15 @@ export interface MachineState {
   readonly locations: ReadonlyMap<Checkpoint, FileLocation>;
   /** Whether an agent owns the data folder. If so, it may have deleted files open. */
   readonly hasAgent: boolean;
+  /** The IDs of the files that no entry selects any more. No agent notices their truncation. */
+  readonly unselected?: ReadonlySet<string>;
 }
 
 /** Checks the accounts for consistency with each other, the loss journal and the files on disk. */
-export function audit(written: StoredAccounts, { locations, hasAgent }: MachineState): Audit {
+export function audit(
+  written: StoredAccounts,
+  { locations, hasAgent, unselected = new Set() }: MachineState,
+): Audit {
   const { files: records, removed } = written.checkpoints;
   // All contents of a file share its identity, and the last one created is current.
   const current = new Map(records.map((record) => [stableKeyOf(record), record]));
@@ -68,10 +73,10 @@ export function audit(written: StoredAccounts, { locations, hasAgent }: MachineS
   for (const account of [removed, ...rows]) addAccount(totals, account);
   for (const { held } of rows) totals.held += held;
   totals.files = removed.files + rows.length;
-  const hasLoss = new Set([...written.losses.values()].map(({ file }) => file));
+  const mayBeTruncated = unselected.union(new Set([...written.losses.values()].map(({ file }) => file)));
   const problems = [
     ...written.damaged,
-    ...rows.flatMap((row, index) => rowProblems(row, records[index]?.offset ?? 0, hasLoss)),
+    ...rows.flatMap((row, index) => rowProblems(row, records[index]?.offset ?? 0, mayBeTruncated)),
     ...(hasAgent ? [] : rows.flatMap((row, index) => abandonedBytes(row, records[index]?.seen ?? 0))),
     ...sumProblems("pruned files", { ...removed, held: 0 }),
     ...sumProblems("all files", totals),
@@ -118,7 +123,7 @@ function stateOf(record: Checkpoint, location: FileLocation, current: Checkpoint
   return location.path === record.path ? "at its path" : "moved";
 }
 
-function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>): readonly string[] {
+function rowProblems(row: AuditRow, offset: number, mayBeTruncated: ReadonlySet<string>): readonly string[] {
   const name = `${row.path} (${row.id})`;
   const problems = [...sumProblems(name, row)];
   if (row.held < 0)
@@ -131,7 +136,7 @@ function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>
       `${name}: expected read >= framed >= acked, but found read ${read}, framed ${framed} and acked ${acked}`,
     );
   }
-  if (row.size !== undefined && row.size < offset && !hasLoss.has(row.id)) {
+  if (row.size !== undefined && row.size < offset && !mayBeTruncated.has(row.id)) {
     problems.push(
       `${name}: the file has ${row.size} bytes, but ${offset} were acknowledged, and there is no loss record for a truncation`,
     );

@@ -68,9 +68,9 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const written = await readAccounts(dataPath(dataDir, "checkpoints"));
   const others = sinkNames(config).filter((name) => name !== sink);
   if (others.length > 0) printNote(`Auditing sink ${sink}. Use --sink for the others: ${others.join(", ")}`);
-  const { located, unshipped } = await searchLogFolders(config, sink, written.checkpoints.files);
+  const { located, unshipped, unselected } = await searchLogFolders(config, sink, written.checkpoints.files);
   const locations = withBuffered(located, dataPath(dataDir, "diskBuffer"));
-  const accounts = audit(written, { locations, hasAgent });
+  const accounts = audit(written, { locations, hasAgent, unselected });
   const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
   const ledger = await readLedger(config.dataDir, { otherSinks: others, losses: written.losses.values() });
   if (output === "json") process.stdout.write(json(written, result, ledger));
@@ -90,7 +90,7 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
 }
 
-/** Returns where each stream is, and a message for each rotated file that no agent has shipped or will ship. */
+/** Returns where each stream is, those without an entry, and a message for each rotated file that no agent has shipped or will ship. */
 async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: readonly Checkpoint[]) {
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
   const locate = (entries: readonly FileEntry[]) => {
@@ -101,11 +101,13 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
   };
   let located: Map<Checkpoint, FileLocation> | undefined;
   const unshipped: string[] = [];
+  const unselected = new Set<string>();
   try {
     await using agent = await readAgent(config, sink);
-    if (agent === undefined) return { located: await locate([]), unshipped };
+    if (agent === undefined) return { located: await locate([]), unshipped, unselected };
     const entries = agent.entries.filter(isFileEntry);
     located = new Map(await locate(entries));
+    for (const one of checkpoints) if (agent.deps.owners.shipperOf(one) === undefined) unselected.add(one.id);
     const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);
     for (const entry of entries.filter(readsHostFiles)) {
       const own = byEntry.get(entry.path) ?? [];
@@ -129,7 +131,7 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
     if (errorCode(error) === undefined) throw error;
     printNote(`warning: cannot search the log directories for missed files: ${errorMessage(error)}`);
   }
-  return { located: located ?? (await locate([])), unshipped };
+  return { located: located ?? (await locate([])), unshipped, unselected };
 }
 
 /** No row shows that `allow` blocks a file. Its lines are still on disk, so the audit doesn't fail. */

@@ -68,6 +68,26 @@ suite("logagent audit", () => {
     }
   });
 
+  test("passes if a log is truncated after its entry was removed", async () => {
+    await using store = await startLogstore();
+    const sink = { type: "file", path: temporaryFolder("out") };
+    await using agent = await startAgent({ endpoint: store.endpoint, sink });
+    await using client = openClient(store.endpoint);
+    const [kept, removed] = ["a.log", "b.log"].map((name) => ({
+      path: path.join(agent.logs, name),
+      topic: "t",
+    }));
+    for (const entry of [kept!, removed!]) writeFileSync(entry.path, "one\n");
+    await putConfig(client, agent, [kept!, removed!]);
+    await eventually(async () => assert.equal((await printed(agent)).totals.acked, 8));
+    await putConfig(client, agent, [kept!]);
+    await agent.running().stop();
+    truncateSync(removed!.path);
+    assert.deepEqual((await printed(agent)).problems, []);
+    truncateSync(kept!.path);
+    assert.equal((await audit(agent)).code, 1);
+  });
+
   test("balances with a running, killed or stopped agent, and explains when it does not", async () => {
     await using store = await startLogstore();
     const out = temporaryFolder("out");
