@@ -54,7 +54,7 @@ export interface MachineState {
   readonly locations: ReadonlyMap<Checkpoint, FileLocation>;
   /** Whether an agent owns the data folder. If so, it may have deleted files open. */
   readonly hasAgent: boolean;
-  /** The IDs of the files that no entry selects any more. No agent notices their truncation. */
+  /** The IDs of the files that no entry selects any more. No agent follows them, and the ledger has their backlogs. */
   readonly unselected?: ReadonlySet<string>;
 }
 
@@ -77,7 +77,9 @@ export function audit(
   const problems = [
     ...written.damaged,
     ...rows.flatMap((row, index) => rowProblems(row, records[index]?.offset ?? 0, mayBeTruncated)),
-    ...(hasAgent ? [] : rows.flatMap((row, index) => abandonedBytes(row, records[index]?.seen ?? 0))),
+    ...rows.flatMap((row, index) =>
+      hasAgent || unselected.has(row.id) ? [] : abandonedBytes(row, records[index]?.seen ?? 0),
+    ),
     ...sumProblems("pruned files", { ...removed, held: 0 }),
     ...sumProblems("all files", totals),
     ...lossProblems(written, totals),

@@ -68,7 +68,7 @@ suite("logagent audit", () => {
     }
   });
 
-  test("passes if a log is truncated after its entry was removed", async () => {
+  test("passes if a log is truncated or deleted after its entry was removed", async () => {
     await using store = await startLogstore();
     const sink = { type: "file", path: temporaryFolder("out") };
     await using agent = await startAgent({ endpoint: store.endpoint, sink });
@@ -77,12 +77,14 @@ suite("logagent audit", () => {
       path: path.join(agent.logs, name),
       topic: "t",
     }));
-    for (const entry of [kept!, removed!]) writeFileSync(entry.path, "one\n");
+    for (const entry of [kept!, removed!]) writeFileSync(entry.path, "one\nunfinished");
     await putConfig(client, agent, [kept!, removed!]);
     await eventually(async () => assert.equal((await printed(agent)).totals.acked, 8));
     await putConfig(client, agent, [kept!]);
     await agent.running().stop();
     truncateSync(removed!.path);
+    assert.deepEqual((await printed(agent)).problems, []);
+    rmSync(removed!.path);
     assert.deepEqual((await printed(agent)).problems, []);
     truncateSync(kept!.path);
     assert.equal((await audit(agent)).code, 1);
