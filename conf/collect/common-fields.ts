@@ -30,7 +30,7 @@ export const commonFields = {
     .enum(["beginning", "end"])
     .default("beginning")
     .describe(
-      "Where to start reading when the entry is first applied. `end` skips the existing content of the files or the journal. Files that appear later are always read from the beginning. A log that the agent has shipped before continues where it has stopped, unless the entry only gains a sink. Not valid with `syslog`.",
+      "Where to start reading when the entry is first applied. `end` skips the existing content of the files or the journal. Files that appear later are always read from the beginning. A log that the agent has shipped before continues from its checkpoint. A sink that is added beside another starts at the end. Not valid with `syslog`.",
     ),
   headers: z.boolean().default(true).describe("Add the Kafka headers `ip`, `path` and `pos` to each record."),
   maxLineBytes: z

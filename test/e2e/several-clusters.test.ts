@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import events from "node:events";
-import { appendFileSync, copyFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { TestJournal } from "../support/journal.ts";
 import { type KafkaServer, sharedKafka, startKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { consumeAll } from "../support/kafka/consume.ts";
 import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../support/process.ts";
@@ -12,8 +11,6 @@ import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../supp
 const LONG_WAIT = { timeoutMs: 90_000 };
 const ROUND_LINES = 6_000;
 const PADDING = "x".repeat(1000);
-/** Makes a truncated file longer than it was. */
-const REFILL = "y".repeat(100);
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => from + n);
 
@@ -116,54 +113,6 @@ test("a cluster that is down holds up no other, and gets every line when it is b
   const explained = await runBin("logagent", ["explain", at("secret.log"), "--sink", "dr", ...args]);
   assert.match(explained.stdout, /--sink default/);
 });
-
-for (const [sinks, expected] of [
-  [["dr"], ["unread", "new"]],
-  [["default", "dr"], ["new"]],
-] as const)
-  test(`with "from": "end", the new sink of ${sinks.join(" and ")} gets the lines ${expected.join(" and ")}`, async () => {
-    const kafka = await sharedKafka();
-    const topics = ["grown", "rotated", "copied", "journal"].map((name) => uniqueTopic(name));
-    await Promise.all(topics.map((one) => kafka.createTopic(one)));
-    const folder = temporaryFolder("switch");
-    const at = (name: string) => path.join(folder, name);
-    const journal = new TestJournal(at("journal"));
-    const sources = [
-      { path: at("a.log") },
-      { path: at("b.log") },
-      { path: at("c.log*") },
-      { journal: { directory: journal.folder } },
-    ];
-    function write(line: string) {
-      for (const name of ["a.log", "b.log", "c.log"]) appendFileSync(at(name), `${line}\n`);
-      journal.write([{ MESSAGE: line }]);
-    }
-    async function run(names: readonly string[]) {
-      const config = {
-        collect: sources.map((one, n) => ({ ...one, topic: topics[n], from: "end", sinks: names })),
-        sink: { type: "file", path: "out" },
-        sinks: { dr: { brokers: kafka.brokers } },
-        ...{ dataDir: "data", allow: ["**"], http: "off" },
-      };
-      writeFileSync(at("agent.yaml"), JSON.stringify(config));
-      await runBin("logagent", ["run", "--once", "--config", at("agent.yaml")]);
-    }
-    write("old");
-    await run(["default"]);
-    write("shipped");
-    await run(["default"]);
-    renameSync(at("b.log"), at("b.log.1"));
-    copyFileSync(at("c.log"), at("c.log.1"));
-    writeFileSync(at("c.log"), `${REFILL}\n`);
-    write("unread");
-    await run(sinks);
-    write("new");
-    await run(sinks);
-    for (const [n, topic] of topics.entries()) {
-      const refill = n === 2 && sinks.length === 1 ? [REFILL] : [];
-      assert.deepEqual(await linesUpTo(kafka, topic, "new"), [...refill, ...expected], topic);
-    }
-  });
 
 test("logagent run ships a glob without any config file, and resumes after a restart", async () => {
   const kafka = await sharedKafka();

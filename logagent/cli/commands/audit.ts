@@ -90,7 +90,7 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
 }
 
-/** Returns where each stream is, those without an entry, and a message for each rotated file that no agent has shipped or will ship. */
+/** Returns where each stream is, the streams without an entry, and a message for each rotated file that no agent has shipped or will ship. */
 async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: readonly Checkpoint[]) {
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
   const locate = (entries: readonly FileEntry[]) => {

@@ -7,47 +7,65 @@ import type { TailDeps } from "./task/context.ts";
 type Entry = Pick<FileEntry, "path" | "topic" | "fields"> & Partial<FileEntry>;
 type Deps = Pick<TailDeps, "checkpoints" | "owners" | "otherSinks">;
 
+interface Move {
+  readonly entry: Entry;
+  readonly streams: readonly Checkpoint[];
+  /** Undefined if `from: end` still skips the files that the former sink has no checkpoint for. */
+  readonly appliedAtMs: number | undefined;
+}
+
 /**
  * Gives a new entry with `from: end` the checkpoints that its logs have in the sink that they leave. Otherwise the lines between that
- * sink's last read and this one's first would reach neither. Call this before the entry's first scan.
+ * sink's last read and this one's first would reach neither. The entry's first scan must wait for this.
  */
-export function continueFromOtherSinks(
-  entries: Iterable<Entry>,
-  { checkpoints, owners, otherSinks }: Deps,
-): void {
-  const added = [...entries].filter(
+export async function continueFromOtherSinks(entries: readonly Entry[], deps: Deps): Promise<void> {
+  const { checkpoints, owners } = deps;
+  const added = entries.filter(
     ({ path, from }) => from === "end" && owners.known(path) !== undefined && !checkpoints.wasApplied(path),
   );
   if (added.length === 0) return;
-  const sinks = (otherSinks?.() ?? []).map((sink) => ({
-    ...sink,
-    byEntry: Map.groupBy(sink.checkpoints.all(), (one) => owners.newOwnerOf(one) ?? one.entry),
-  }));
-  for (const entry of added) {
-    const earlier = sinks
-      .map(({ name, checkpoints: theirs, byEntry }) => ({
-        name,
-        appliedAtMs: theirs.appliedAtMs(entry.path),
-        streams: byEntry.get(entry.path) ?? [],
-      }))
-      .filter(({ appliedAtMs, streams }) => appliedAtMs !== undefined || streams.length > 0);
-    const last = earlier.sort((a, b) => (a.appliedAtMs ?? 0) - (b.appliedAtMs ?? 0)).at(-1);
-    if (last === undefined || earlier.some(({ name }) => shipsTo(entry, name))) continue;
-    // The rest of a deleted file is the other sink's to ship or to report.
-    const missing = last.streams.filter(
-      (one) => (one.presence === "present" || isDone(one)) && !checkpoints.hasPath(one.path),
-    );
-    for (const one of missing)
+  const moves = findMoves(added, deps);
+  // All sinks get a config in one turn. A second new sink must not take this one for a sink that the entry keeps.
+  await Promise.resolve();
+  for (const { entry, streams, appliedAtMs } of moves) {
+    for (const one of streams.filter(({ path }) => !checkpoints.hasPath(path)))
       checkpoints.create({
         ...withoutDeliveries(one),
         entry: entry.path,
         topic: topicOfFile(entry, one.path),
       });
-    if (last.appliedAtMs !== undefined) checkpoints.markApplied(entry.path, last.appliedAtMs);
+    if (appliedAtMs !== undefined) checkpoints.markApplied(entry.path, appliedAtMs);
   }
 }
 
-/** Leaves out what only holds for the lines that the other sink has got. */
+function findMoves(added: readonly Entry[], { owners, otherSinks }: Deps): readonly Move[] {
+  const sinks = (otherSinks?.() ?? []).map((sink) => {
+    const byEntry = Map.groupBy(sink.checkpoints.all(), (one) => owners.newOwnerOf(one) ?? one.entry);
+    // A catch-all has no checkpoints for the rotated files of other entries, so these would look new.
+    const catchAlls = byEntry
+      .entries()
+      .flatMap(([entry, streams]) =>
+        streams.map(({ path }) => owners.ownerOf(`${path}.1`)).filter((one) => one !== entry),
+      );
+    return { sink, byEntry, catchAlls: new Set(catchAlls) };
+  });
+  return added.flatMap((entry) => {
+    const appliedAtMsIn = ({ sink }: (typeof sinks)[number]) => sink.checkpoints.appliedAtMs(entry.path);
+    const earlier = sinks.filter((one) => appliedAtMsIn(one) !== undefined || one.byEntry.has(entry.path));
+    const keepsSink = earlier.some(({ sink }) => shipsTo(entry, sink.name));
+    const former = earlier.sort((a, b) => (appliedAtMsIn(a) ?? 0) - (appliedAtMsIn(b) ?? 0)).at(-1);
+    if (former === undefined || keepsSink) return [];
+    // The rest of a deleted file is the former sink's to ship or to report.
+    const isOnDisk = (one: Checkpoint) => one.presence === "present" && !former.sink.registry.isOnlyHeld(one);
+    return {
+      entry,
+      streams: (former.byEntry.get(entry.path) ?? []).filter((one) => isDone(one) || isOnDisk(one)),
+      appliedAtMs: former.catchAlls.has(entry.path) ? undefined : appliedAtMsIn(former),
+    };
+  });
+}
+
+/** Omits the fields that describe deliveries to the former sink. */
 function withoutDeliveries(checkpoint: Checkpoint): NewCheckpoint {
   const {
     id,

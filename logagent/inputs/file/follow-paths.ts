@@ -24,7 +24,7 @@ export async function followPaths(
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));
   await scans.runFirst(async () => {
-    continueFromOtherSinks(byPath.values(), deps);
+    const continued = continueFromOtherSinks([...byPath.values()], deps);
     const slice = new TimeSlice(clock);
     const linked = new LinkedPaths(deps);
     const { signal } = new AbortController();
@@ -44,5 +44,6 @@ export async function followPaths(
         commit(checkpoints, { checkpoint }, { kind: "sinksChanged", isInOtherSink });
       if (slice.isOver) await slice.yieldTurn();
     }
+    await continued;
   });
 }

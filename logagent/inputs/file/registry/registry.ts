@@ -1,4 +1,4 @@
-import { closeSync, openSync } from "node:fs";
+import { closeSync, fstatSync, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
@@ -159,6 +159,14 @@ export class FileRegistry {
   /** The open file with this device and inode number, of any task. */
   fileOf(identity: FileIdentity): OpenFile | undefined {
     return this.#files.get(keyOf(identity))?.file;
+  }
+
+  /** Whether a stream's file is deleted and has no archive, and the agent has it open or in the disk buffer. */
+  isOnlyHeld(checkpoint: Checkpoint): boolean {
+    if (checkpoint.isCompressed === true || checkpoint.archiveKey !== undefined) return false;
+    const open = this.fileOf(checkpoint);
+    if (open === undefined) return this.buffer.copies.endOf(checkpoint) > 0;
+    return unlessSystemError(() => fstatSync(open.fd).nlink) === 0;
   }
 
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {

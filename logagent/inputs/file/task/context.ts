@@ -104,6 +104,7 @@ interface OtherSink {
   readonly name: string;
   readonly config: { readonly dataDir: string };
   readonly checkpoints: Pick<CheckpointStore, "appliedAtMs" | "all">;
+  readonly registry: Pick<FileRegistry, "isOnlyHeld">;
 }
 
 /** What a task needs of the pod volumes that are linked into the data directory. */
