@@ -49,9 +49,8 @@ export async function whyNotDrained({
     .slice(0, CAUSES_MAX);
   if (unacknowledged.length > 0)
     return owed.length > 0 ? unacknowledged : [...unacknowledged, ONLY_NEW_OR_UNFINISHED];
-  const onDisk = (sinks[0]?.ledger.gaps ?? []).filter(
-    (gap) => isOpen(gap) && gap.fate === "deselected" && gap.closesBy !== undefined,
-  );
+  // An archive may have these lines even after their checkpoint has expired.
+  const onDisk = (sinks[0]?.ledger.gaps ?? []).filter((gap) => isOpen(gap) && gap.fate === "deselected");
   return [...new Set(owed.map(({ cause }) => cause())), ...onDisk.map(describeItem)];
 }
 
