@@ -1,3 +1,4 @@
+import { hasOffset } from "../../base/byte-ranges.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { type AgentConfig, isStandalone } from "../../conf/agent/config.ts";
 import { isDerivedPath, isFileEntry } from "../../conf/collect/entry.ts";
@@ -26,6 +27,7 @@ import type { TailDeps } from "../inputs/task.ts";
 import { FlushSchedule } from "../outputs/flush-schedule.ts";
 import type { SinkDeps, SinkOptions } from "../outputs/options.ts";
 import type { TopicStatus } from "../outputs/output.ts";
+import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { dataPath } from "../state/data-files.ts";
@@ -150,6 +152,12 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
         { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
         checkpoint.offset,
       ),
+    isExcused: (checkpoint) =>
+      deps.ledger
+        .ofStream({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) })
+        .some(
+          ({ fate, source }) => fate === "unfinished" && hasOffset(source?.ranges ?? [], checkpoint.offset),
+        ),
     held: resources.use(deps.heldOf?.(name) ?? new HeldFiles()),
     standbyPods: deps.standbyPods,
     otherSinks: deps.otherSinks,
@@ -214,6 +222,7 @@ export function openSupervisor(
   parts: {
     readonly name?: string;
     readonly registry?: FileRegistry;
+    readonly isExcused?: (checkpoint: Checkpoint) => boolean;
     readonly sink: TailDeps["sink"];
     readonly exactlyOnce: LazyExactlyOnce;
     readonly taps: Taps;
@@ -240,7 +249,7 @@ export function openSupervisor(
     | "watchResent"
   >,
 ): Supervisor {
-  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, ...rest } = parts;
+  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, isExcused, ...rest } = parts;
   const { clock, wideFilesMin } = platform;
   const { checkpoints, scans } = parts;
   // A live tail shows the lines of an entry's first sink, so that it shows each line once.
@@ -252,6 +261,7 @@ export function openSupervisor(
     checkpoints,
     folders: scans.folders,
     isWatched: (one) => registry.lateWrites.rotated.isWatching(one),
+    isExcused,
     clock,
     logger,
   });

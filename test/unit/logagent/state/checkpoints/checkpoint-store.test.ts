@@ -442,6 +442,25 @@ suite("checkpoints on disk", () => {
       });
     }
 
+    test("reports no loss for the unread end of a deleted file that was not owed", async () => {
+      const store = await open();
+      const [excused] = [3, 5].map((seen) =>
+        store.create({ ...fields(join(folder, `${seen}.log`)), offset: 0, seen }),
+      );
+      startPruning({
+        checkpoints: store,
+        folders: { list: listInodes },
+        isExcused: (one) => one === excused,
+        clock,
+        logger: pino({ level: "silent" }),
+      });
+      clock.advance(2 * CHECKPOINT_RETENTION_MS);
+      store.touch();
+      await store.persisted();
+      assert.deepEqual([[...store.all()], store.lossesWithoutTask.bytesLost], [[], 5]);
+      await store.close();
+    });
+
     test("prunes a checkpoint only after its file has been gone for the retention period", async () => {
       const store = await open();
       startPruning({
