@@ -1739,3 +1739,19 @@ suite("excludePaths keeps the rotated files out of the glob", () => {
     assert.deepEqual(agent.lines(), ["1", "2"]);
   });
 });
+
+for (const [rename, before, after, path] of [
+  ["mv d/b.log d/c.log", "d/b.log", "d/c.log", "d/c.log"],
+  ["mv d e", "d/b.log", "e/b.log", "e/b.log"],
+] as const)
+  test(`copytruncate of a renamed log raises no alarm: ${rename}`, async (t) => {
+    const entries: { path: string }[] = [{ path: before }];
+    const agent = await start(t, { entries, before: "mkdir d; echo 1 > d/b.log" });
+    await agent.run(rename);
+    entries[0] = { path: after };
+    await agent.runWhileStopped(`echo 2 >> ${path}`);
+    await agent.restartAfter(
+      `echo 3 >> ${path}; sleep 0.03; gzip < ${path} > ${path}.1.gz; echo 4 > ${path}`,
+    );
+    assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2", "3", "4"], [], []]);
+  });

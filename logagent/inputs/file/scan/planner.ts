@@ -36,6 +36,7 @@ import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { moveToMatchedPaths, OwnFileLinks, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
+import { moveRenamedLogs } from "./renamed-logs.ts";
 import { SelectedArchives } from "./selected-archives.ts";
 
 /** The last search before a task stops is at most this old, even if scans pause for as long as they can. */
@@ -135,8 +136,13 @@ export class ScanPlanner {
       this.#sameNames.remember(stamp);
       return nothingNew;
     }
-    if (this.#isSearchDue || this.#hasWaitingMoves)
-      this.#hasWaitingMoves = await moveToMatchedPaths(streams, { ...options, isFirst: this.#isFirstSearch });
+    if (this.#isSearchDue || this.#hasWaitingMoves) {
+      const isFirst = this.#isFirstSearch;
+      const hasWaitingLinks = await moveToMatchedPaths(streams, { ...options, isFirst });
+      const hasWaitingNames =
+        (isFirst || this.#hasWaitingMoves) && moveRenamedLogs(present.values(), streams);
+      this.#hasWaitingMoves = hasWaitingLinks || hasWaitingNames;
+    }
     await updateIdentities(present, streams, options);
     const slice = new TimeSlice(clock);
     const isNewEntry = !checkpoints.wasApplied(entry.path);
