@@ -1,5 +1,5 @@
 # Debian 12 with the tools of every test suite. Kafka, etcd and Chromium are downloaded by the suites themselves.
-FROM node:24-bookworm
+FROM node:26-bookworm
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
       acl ca-certificates gcc git iproute2 kcat libc6-dev maven openjdk-17-jdk-headless openssl procps \

@@ -2,8 +2,8 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
-/** As `engines` in package.json. Other releases take a truncated zstd file for a complete one, which would lose lines. */
-const NODE_VERSIONS = "24.20 or a later 24, or 26.6 or later";
+/** As `engines` in package.json. Earlier releases of 26 take a truncated zstd file for a complete one, which would lose lines. */
+const NODE_VERSIONS = "26.6 or later";
 /** @type {Readonly<Record<string, string>>} */
 const SYSTEM_NAMES = { darwin: "macOS", win32: "Windows" };
 
@@ -55,7 +55,7 @@ function wrongSystem(command, linuxOnly) {
 /** @param {string} version */
 function isSupported(version) {
   const [major = 0, minor = 0] = version.split(".").map(Number);
-  return (major === 24 && minor >= 20) || (major === 26 && minor >= 6) || major > 26;
+  return (major === 26 && minor >= 6) || major > 26;
 }
 
 /**

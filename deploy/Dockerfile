@@ -1,6 +1,6 @@
 # One image with logstore, logagent and logctl. They write only to volumes, so the root filesystem can be read-only.
 #   docker build -f deploy/Dockerfile -t logagent .
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 # No install scripts are needed: the base image has Node, and native modules are prebuilt.
@@ -11,6 +11,9 @@ RUN SOURCE_DATE_EPOCH=$(date +%s) node scripts/package/main.ts --format tar --fa
 RUN sh scripts/package/image-files.sh local tarballs/*.tar.gz
 
 FROM debian:bookworm-slim
+# Node needs libatomic. A base image that has it builds without a network.
+RUN ls /usr/lib/*/libatomic.so.1 \
+ || (apt-get update && apt-get install --yes --no-install-recommends libatomic1 && rm -r /var/lib/apt/lists/*)
 # Existing volumes are owned by UID 999, so it must not change.
 RUN groupadd --system --gid 999 logagent \
  && useradd --system --uid 999 --gid 999 --home-dir /var/lib/logagent logagent \

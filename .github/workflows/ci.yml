@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     # The suites are written for Debian 12. They create namespaces and mount file systems, for which /tmp must not be an overlay.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5

@@ -16,7 +16,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - id: list
         run: |
           parts=$(.ci/nightly --list)
@@ -33,7 +33,7 @@ jobs:
     runs-on: ${{ matrix.part == 'kubernetes' && 'cgroup-v1' || 'ubuntu-24.04' }}
     timeout-minutes: 240
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp --cgroupns host
     steps:
       - uses: actions/checkout@v5

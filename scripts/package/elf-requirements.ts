@@ -34,6 +34,7 @@ export function debDepends(requirements: ElfRequirements): string[] {
     `libc6 (>= ${newest(requirements, "GLIBC")})`,
     `libstdc++6 (>= ${[gcc, GCC_MIN].sort(byVersion).at(-1)})`,
     "libgcc-s1 | libgcc1",
+    ...(requirements.has("libatomic.so.1") ? ["libatomic1"] : []),
   ];
 }
 

@@ -43,7 +43,7 @@ build_base_images() {
   local base=$WORK/base
   rm -rf "$base"
   mkdir -p "$base"/{node/bin,node/lib/node_modules,busybox/bin,busybox/tmp}
-  debootstrap --variant=minbase bookworm "$base/debian"
+  debootstrap --variant=minbase --include=libatomic1 bookworm "$base/debian"
   tar -C "$base/debian" --exclude='./var/cache/apt/*' --exclude='./var/lib/apt/lists/*' --exclude='./usr/share/doc/*' \
     --exclude='./usr/share/locale/*' -cf "$base/debian.tar" .
   "${PODMAN[@]}" import -q "$base/debian.tar" docker.io/library/debian:bookworm-slim
@@ -54,7 +54,7 @@ build_base_images() {
   cp /etc/ssl/certs/ca-certificates.crt "$base/node/ca.crt" # npm trusts the host's CAs
   printf '%s\n' 'FROM debian:bookworm-slim' 'COPY . /usr/local' \
     'ENV NODE_EXTRA_CA_CERTS=/usr/local/ca.crt PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' >"$base/Dockerfile"
-  build --layers=false -f "$base/Dockerfile" -t docker.io/library/node:24-bookworm-slim "$base/node"
+  build --layers=false -f "$base/Dockerfile" -t docker.io/library/node:26-bookworm-slim "$base/node"
 
   cp /bin/busybox "$base/busybox/bin/"
   for applet in $(busybox --list | grep -vx busybox); do ln -s busybox "$base/busybox/bin/$applet"; done

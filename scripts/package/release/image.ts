@@ -13,7 +13,7 @@ interface ImageSource {
 }
 
 const PLATFORMS = { x64: "linux/amd64", arm64: "linux/arm64" } as const;
-/** The Dockerfile's RUN steps need no network and no container runtime, so a release also builds inside a container. */
+/** The Dockerfile's RUN steps need no container runtime, so a release also builds inside a container. */
 const PODMAN_BUILD = ["build", "--isolation=chroot", "--network=host", "--format=docker", "--layers=false"];
 
 /** Fails unless podman can get the base image and run its programs. podman only warns about a wrong architecture. */

@@ -40,23 +40,20 @@ suite("launch()", () => {
       assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
       assert.equal(
         stderr,
-        `${command} requires Node 24.20 or a later 24, or 26.6 or later, but this is v20.20.2. Get it from https://nodejs.org/en/download. The deb, rpm and tarball packages include their own Node.\n`,
+        `${command} requires Node 26.6 or later, but this is v20.20.2. Get it from https://nodejs.org/en/download. The deb, rpm and tarball packages include their own Node.\n`,
       );
     });
   }
 
   test("admits the same versions as `engines`", async () => {
-    assert.equal(
-      JSON.parse(readFileSync(path.join(root, "package.json"), "utf8")).engines.node,
-      "^24.20 || >=26.6",
-    );
+    assert.equal(JSON.parse(readFileSync(path.join(root, "package.json"), "utf8")).engines.node, ">=26.6");
     const logctl = path.join(packageWithoutDist(), COMMANDS.logctl);
     const admitted = [];
-    for (const version of ["24.19.0", "24.20.0", "25.9.0", "26.5.1", "26.6.0", "27.0.0"]) {
+    for (const version of ["24.21.0", "25.9.0", "26.5.1", "26.6.0", "27.0.0"]) {
       const { stderr } = await run(process.execPath, ["--import", reporting(version), logctl]);
       if (!stderr.includes("requires Node")) admitted.push(version);
     }
-    assert.deepEqual(admitted, ["24.20.0", "26.6.0", "27.0.0"]);
+    assert.deepEqual(admitted, ["26.6.0", "27.0.0"]);
   });
 
   test("in a clone, points to the clone's own Node", async () => {

@@ -44,7 +44,7 @@ export async function runBuildStage(): Promise<string> {
   let cwd = stage;
   for (const step of BUILD_STAGE) {
     const { verb, text } = step;
-    if (verb === "FROM") assert.equal(text, "node:24-bookworm-slim AS build");
+    if (verb === "FROM") assert.equal(text, "node:26-bookworm-slim AS build");
     else if (verb === "WORKDIR") cwd = fs.mkdirSync(path.join(stage, text), { recursive: true }) ?? cwd;
     else if (verb === "COPY") copy(text, { from: root, to: cwd });
     else if (verb !== "RUN") unknown(step);
@@ -58,19 +58,26 @@ export async function runBuildStage(): Promise<string> {
   return stage;
 }
 
-/** The unpacked packages of the base image. */
-export function ensureBase(): Promise<string> {
-  const recipe = path.join(root, "test/support/deps/recipes/debian-slim");
-  return ensureDependency("debian-slim", recipe, (target) => unpackPackages("Debian's base", recipe, target));
+/** The unpacked packages of the base image, and those that the Dockerfile installs. */
+export async function ensureBase(): Promise<Base> {
+  const unpacked = (name: string) => {
+    const recipe = path.join(root, "test/support/deps/recipes", name);
+    return ensureDependency(name, recipe, (target) => unpackPackages(name, recipe, target));
+  };
+  return { slim: await unpacked("debian-slim"), libatomic: await unpacked("libatomic") };
 }
 
+type Base = Readonly<Record<"slim" | "libatomic", string>>;
+
 /** Needs root, or a user namespace with subordinate UIDs. */
-export function runLastStage({ base, built }: { readonly base: string; readonly built: string }): Image {
+export function runLastStage({ base, built }: { readonly base: Base; readonly built: string }): Image {
   let image: Image = { root: temporaryFolder("image"), uid: 0, gid: 0, command: [], env: ENV };
   for (const step of LAST_STAGE) {
     const { verb, text } = step;
     const [, ofBuild] = /^--from=build (.*)/.exec(text) ?? [];
-    if (verb === "FROM" && text === "debian:bookworm-slim") installBase(base, image.root);
+    if (verb === "FROM" && text === "debian:bookworm-slim") installBase(base.slim, image.root);
+    else if (verb === "RUN" && /apt-get install .* libatomic1 /.test(text))
+      mustRun("cp", "-dR", `${base.libatomic}/.`, image.root);
     else if (verb === "RUN")
       mustRun("chroot", image.root, "/usr/bin/env", "-i", `PATH=${ENV.PATH}`, "sh", "-c", text);
     else if (verb === "COPY")

@@ -52,7 +52,7 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
           outcomes.push(outcome);
         }
         for (const key of ["contents", "deliveries", "losses", "replayed"] as const) {
-          const sum = outcomes.reduce((total, outcome) => total + outcome[key], 0);
+          const sum: number = outcomes.reduce((total, outcome) => total + outcome[key], 0);
           assert.ok(sum > ACTIVITY_MIN[key] * SEEDS_PER_TEST, `only ${sum} ${key}`);
         }
       });

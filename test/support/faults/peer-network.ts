@@ -75,7 +75,7 @@ export class PeerNetwork implements AsyncDisposable {
     dialler.setNoDelay(true);
     dialler.on("error", () => dialler.destroy());
     dialler.on("close", () => this.#unidentified.delete(dialler));
-    dialler.on("data", (chunk) => {
+    dialler.on("data", (chunk: Buffer) => {
       head.push(chunk);
       decoder.push(chunk);
       const frame = decoder.next();

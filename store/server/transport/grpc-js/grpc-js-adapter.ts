@@ -1,3 +1,4 @@
+import type { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import {
   type ConnectionInjector,
@@ -146,7 +147,7 @@ export class GrpcJsAdapter implements GrpcAdapter {
     return message;
   };
 
-  #begin(call: ServerUnaryCall<Uint8Array, Uint8Array> | ServerDuplexStream<Uint8Array, Uint8Array>) {
+  #begin(call: EventEmitter) {
     const controller = new AbortController();
     this.#calls.add(controller);
     call.on("cancelled", () => controller.abort());

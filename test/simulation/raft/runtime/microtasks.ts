@@ -6,7 +6,7 @@ import { invariant } from "../../../../base/invariant.ts";
  */
 export const drainMicrotasks: () => void = (() => {
   const drain: unknown = Reflect.get(process, "_tickCallback");
-  invariant(typeof drain === "function", "process._tickCallback runs the microtasks (Node 24)");
+  invariant(typeof drain === "function", "process._tickCallback runs the microtasks");
   return () => {
     drain.call(process);
   };

@@ -11,10 +11,21 @@ const LMDB = path.join(root, `node_modules/@lmdb/lmdb-linux-${process.arch}/node
 // docs/reference/platforms.md lists the oldest supported systems. Update it when these versions change.
 test("the agent needs glibc 2.28, and the store, for its LMDB, glibc 2.34", () => {
   const node = elfRequirements([process.execPath]);
-  assert.deepEqual(debDepends(node), ["libc6 (>= 2.28)", "libstdc++6 (>= 7)", "libgcc-s1 | libgcc1"]);
+  assert.deepEqual(debDepends(node), [
+    "libc6 (>= 2.28)",
+    "libstdc++6 (>= 7)",
+    "libgcc-s1 | libgcc1",
+    "libatomic1",
+  ]);
   assert.ok(rpmRequires(node).includes("libc.so.6(GLIBC_2.28)(64bit)"));
+  assert.ok(rpmRequires(node).includes("libatomic.so.1(LIBATOMIC_1.0)(64bit)"));
   const both = elfRequirements([process.execPath, LMDB]);
-  assert.deepEqual(debDepends(both), ["libc6 (>= 2.34)", "libstdc++6 (>= 11)", "libgcc-s1 | libgcc1"]);
+  assert.deepEqual(debDepends(both), [
+    "libc6 (>= 2.34)",
+    "libstdc++6 (>= 11)",
+    "libgcc-s1 | libgcc1",
+    "libatomic1",
+  ]);
   assert.ok(rpmRequires(both).includes("libstdc++.so.6(GLIBCXX_3.4.29)(64bit)"));
 });
 

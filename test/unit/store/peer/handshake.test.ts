@@ -304,7 +304,7 @@ suite("other clients on the peer port", () => {
 async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
   const socket = connect(port, "127.0.0.1");
   const chunks: Buffer[] = [];
-  socket.on("data", (chunk) => chunks.push(chunk));
+  socket.on("data", (chunk: Buffer) => chunks.push(chunk));
   socket.on("error", () => undefined);
   if (bytes.length > 0) socket.write(bytes);
   await once(socket, "close");

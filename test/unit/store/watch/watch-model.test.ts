@@ -221,7 +221,7 @@ class ModelRun {
       case "events": {
         const last = output.batches.at(-1)?.revision ?? 0;
         for (const [i, batch] of output.batches.entries()) {
-          const before = output.batches[i - 1]?.revision ?? 0;
+          const before: number = output.batches[i - 1]?.revision ?? 0;
           assert.ok(batch.revision > before, this.#at("one batch for a revision, in order"));
         }
         const expected = this.#eventsBetween(tracked.spec, tracked.nextRevision, last);
