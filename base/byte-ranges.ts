@@ -49,7 +49,7 @@ export function subtract(ranges: readonly ByteRange[], removed: readonly ByteRan
   const rest: ByteRange[] = [];
   let next = 0;
   for (const [start, end] of ranges)
-    for (let from = start; from < end; ) {
+    for (let from = start; from < end;) {
       while (next < removed.length && removed[next]![1] <= from) next += 1;
       const [cutFrom, cutTo] = removed[next] ?? [end, end];
       if (cutFrom > from) rest.push([from, Math.min(cutFrom, end)]);

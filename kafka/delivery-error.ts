@@ -12,13 +12,7 @@ import type { SinkProblemCode } from "../conf/diagnostics/problems.ts";
  * - `wait`: an operator must act, for example create the topic or grant an ACL. Retry slowly until then.
  */
 export type DeliveryRemedy =
-  | "retry"
-  | "too-large"
-  | "rewrite"
-  | "next-epoch"
-  | "new-producer"
-  | "dead-letter"
-  | "wait";
+  "retry" | "too-large" | "rewrite" | "next-epoch" | "new-producer" | "dead-letter" | "wait";
 
 /** A failed send or metadata request. The message is shown to operators. */
 export class DeliveryError extends CodedError {

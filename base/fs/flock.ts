@@ -8,8 +8,7 @@ const SYSTEM_PATH = "/usr/bin:/bin";
 const TIMEOUT_MS = 10_000;
 
 export type FlockResult =
-  | { readonly kind: "locked" | "taken" }
-  | { readonly kind: "unavailable"; readonly reason: string };
+  { readonly kind: "locked" | "taken" } | { readonly kind: "unavailable"; readonly reason: string };
 
 /**
  * Non-blocking flock(2). Node has no binding, so flock(1) runs on an inherited copy of the descriptor. The lock belongs

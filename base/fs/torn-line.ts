@@ -12,7 +12,7 @@ export async function truncateTornLine(
   const size = Math.min(total, syncedBytes);
   const block = Buffer.allocUnsafe(REPAIR_BLOCK_BYTES);
   let length = 0;
-  for (let end = size; end > 0; ) {
+  for (let end = size; end > 0;) {
     const start = Math.max(0, end - block.length);
     const read = await file.read(block.subarray(0, end - start), start);
     const newline = block.subarray(0, read).lastIndexOf(NEWLINE);

@@ -70,7 +70,7 @@ export async function watchResource<Item>(options: WatchOptions<Item>): Promise<
   const { listener, clock, random, signal } = options;
   let version: string | undefined;
   let listFrom: Query = ANY_VERSION;
-  for (let failures = 0; !signal.aborted; ) {
+  for (let failures = 0; !signal.aborted;) {
     const startedAtMs = clock.monotonicMs();
     let waitMs = 0;
     let reconnect: AbortSignal | undefined;

@@ -133,7 +133,7 @@ export class Dfa {
     let table = this.#table;
     let trailLength = 0;
     let outcome: Outcome = "none";
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       let cell = 0;
       for (; at < end; at++) {
         cell = row + classOfByte[bytes[at]!]!;
@@ -199,7 +199,7 @@ export class Dfa {
     for (let slot = 2; slot < bounds.length; slot++) bounds[slot] = -1;
     let { end: position, trailLength: left } = this.#match;
     bounds[1] = position;
-    for (let transition = this.lastTransition; ; ) {
+    for (let transition = this.lastTransition; ;) {
       const { slots, thread } = transition;
       // A repeated group keeps its last capture, which is the first one seen here.
       for (let i = 0; i < slots.length; i++)

@@ -187,7 +187,7 @@ export class Nfa {
         captures.unshift(withBound(unset, 0, at));
       }
       for (let own = captures.pop(); own !== undefined; own = captures.pop()) {
-        for (let pc = pcs.pop() ?? 0; visited[pc] !== at + 1; ) {
+        for (let pc = pcs.pop() ?? 0; visited[pc] !== at + 1;) {
           visited[pc] = at + 1;
           const instruction = instructions[pc]!;
           const { op, out, arg } = instruction;

@@ -30,7 +30,7 @@ export class UnfinishedMatches {
     /** Where each thread started. */
     let starts: readonly number[] = [];
     let matchEnd: number | undefined;
-    for (let at = text.start; at < text.end; ) {
+    for (let at = text.start; at < text.end;) {
       meter.spend(UNCACHED_STEP_COST + starts.length);
       const [position, earlier] = [at, starts];
       const { step, next } = this.#step(node, runeAfter(text, at), meter);

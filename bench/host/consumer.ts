@@ -79,7 +79,7 @@ export class Consumer implements Disposable {
     // After the size, correlation ID and throttle time.
     assert.equal(response.readInt16BE(12), 0, `The error code of a fetch from ${topic}`);
     // After the error code, session ID, topic count, topic name and partition count.
-    for (let at = 24 + topic.length + 4; at < response.length; ) {
+    for (let at = 24 + topic.length + 4; at < response.length;) {
       const partition = response.readInt32BE(at);
       assert.equal(response.readInt16BE(at + 4), 0, `The error code of a fetch from ${topic}-${partition}`);
       // After three offsets and the list of aborted transactions, which is null.
@@ -90,7 +90,7 @@ export class Consumer implements Disposable {
   }
 
   #readBatches(partition: number, batches: Buffer, arrivedMs: number): void {
-    for (let rest = batches; rest.length >= BATCH.records; ) {
+    for (let rest = batches; rest.length >= BATCH.records;) {
       const size = BATCH.afterLength + rest.readInt32BE(BATCH.length);
       // The broker truncates the last batch at the fetch size.
       if (size > rest.length) return;

@@ -41,7 +41,7 @@ export function splitVerbs(
 ): { readonly command: Command; readonly verbs: readonly string[]; readonly rest: readonly string[] } {
   const verbs: string[] = [];
   const rest = [...argv];
-  for (let command = program; ; ) {
+  for (let command = program; ;) {
     const index = verbIndex(command, rest, namesBelow(command));
     const next = subCommand(command, rest[index] ?? "");
     if (next === undefined) return { command, verbs, rest };

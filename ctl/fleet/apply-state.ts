@@ -6,10 +6,7 @@ import { assignedLists, fleetHost, listsOf, outcomeOf, unfollowedGroups } from "
 
 /** "away" is offline, and "late" is online but not applied yet. An object is a refusal. */
 export type ApplyState =
-  | "applied"
-  | "away"
-  | "late"
-  | { readonly reason: string; readonly followsNoGroups?: true };
+  "applied" | "away" | "late" | { readonly reason: string; readonly followsNoGroups?: true };
 
 export function applyStateOf(ip: string, fleet: FleetKeys): ApplyState {
   const host = fleetHost(fleet, ip);

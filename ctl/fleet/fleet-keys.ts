@@ -66,7 +66,7 @@ async function readPages(
   const { revision } = first.header;
   const kvs = [...first.kvs];
   const rangeEnd = prefixEnd(Buffer.from(folder));
-  for (let page = first; page.more; ) {
+  for (let page = first; page.more;) {
     const last = kvs.at(-1)?.key ?? Buffer.alloc(0);
     const next = Buffer.concat([last, Buffer.from([0])]);
     [page] = await Promise.all([

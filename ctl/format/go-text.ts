@@ -20,7 +20,7 @@ const PRINTABLE = /^[ \p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 /** Go's `%q`: double quotes, with unprintable characters escaped and invalid UTF-8 as `\xff`. */
 export function goQuote(bytes: Uint8Array): string {
   let text = '"';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = utf8Length(bytes, at);
     if (length === 0) {
       text += `\\x${hex(bytes[at] as number, 2)}`;

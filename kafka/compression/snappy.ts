@@ -27,7 +27,7 @@ function framed(block: Buffer): Buffer {
 function blocksOf(bytes: Buffer): readonly Buffer[] {
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return [bytes];
   const blocks: Buffer[] = [];
-  for (let at = HEADER.length; at < bytes.length; ) {
+  for (let at = HEADER.length; at < bytes.length;) {
     const start = at + LENGTH_BYTES;
     at = start + bytes.readUInt32BE(at);
     blocks.push(bytes.subarray(start, at));

@@ -163,7 +163,7 @@ export class TopicReader implements Disposable {
     const { clock } = this.#deps;
     const decompress = reusingDecompressor();
     let [records, advancedAtMs] = [0, clock.monotonicMs()];
-    for (let offset = range.from; offset < to; ) {
+    for (let offset = range.from; offset < to;) {
       const before = offset;
       let ends: PartitionEnds | undefined;
       try {

@@ -60,7 +60,7 @@ export async function* committedBatches(
 }
 
 function* wholeBatches(bytes: Buffer): Generator<Buffer> {
-  for (let rest = bytes; rest.length > AT.magic; ) {
+  for (let rest = bytes; rest.length > AT.magic;) {
     const length = LOG_OVERHEAD_BYTES + rest.readInt32BE(AT.length);
     const magic = rest.readInt8(AT.magic);
     if (magic !== MAGIC) throw unreadable(rest, `has message format ${magic}, expected ${MAGIC}`);

@@ -49,11 +49,7 @@ interface UnsavedLoss extends Stamp {
 }
 
 export type Decoded =
-  | FilePosition
-  | EntryMark
-  | Head
-  | UnsavedLoss
-  | { readonly kind: "unreadable"; readonly key: string };
+  FilePosition | EntryMark | Head | UnsavedLoss | { readonly kind: "unreadable"; readonly key: string };
 
 export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedCheckpoint): string {
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;

@@ -112,7 +112,7 @@ function openUnlinked(path: string): number {
 }
 
 async function writeAll(file: FileHandle, chunk: Buffer, position: number): Promise<true> {
-  for (let at = 0; at < chunk.byteLength; )
+  for (let at = 0; at < chunk.byteLength;)
     at += (await file.write(chunk, at, chunk.byteLength - at, position + at)).bytesWritten;
   return true;
 }
@@ -127,7 +127,7 @@ async function* decompressedChunks(
 ): AsyncGenerator<Buffer | "damaged", void> {
   await using file = await open(`/proc/self/fd/${fd}`);
   const read = windowOn(file);
-  for (let start: number | undefined = 0; start !== undefined; ) {
+  for (let start: number | undefined = 0; start !== undefined;) {
     const decompressor = create();
     feed(decompressor, read, start).catch((error) => decompressor.destroy(error));
     try {
@@ -157,7 +157,7 @@ function windowOn(file: FileHandle): Read {
 
 /** Writes to a decompressor until it leaves bytes unconsumed, fails, or is destroyed. Its reader gets the error. */
 async function feed(decompressor: Decompressor, read: Read, start: number): Promise<void> {
-  for (let at = start; at === start + decompressor.bytesWritten && !decompressor.destroyed; ) {
+  for (let at = start; at === start + decompressor.bytesWritten && !decompressor.destroyed;) {
     const chunk = await read(at);
     if (chunk.byteLength === 0) return void decompressor.end();
     await new Promise((resolve) => decompressor.write(chunk, resolve));
@@ -167,7 +167,7 @@ async function feed(decompressor: Decompressor, read: Read, start: number): Prom
 
 /** The position of the next byte that is not zero, if there is one. */
 async function skipZeros(read: Read, from: number): Promise<number | undefined> {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const chunk = await read(at);
     if (chunk.byteLength === 0) return undefined;
     const index = chunk.findIndex((byte) => byte !== 0);

@@ -107,7 +107,7 @@ function holds(file: FileBytes, expected: BytesHash, position: number): boolean 
  * the file or an unreadable page. Only the next read tells which. Throws what `read` throws.
  */
 function readScratch(file: FileBytes, position: number, length: number): Buffer {
-  for (let end = 0, restarts = 0; ; ) {
+  for (let end = 0, restarts = 0; ;) {
     const got = readBytes(file, scratch, { offset: end, length: length - end, position: position + end });
     // The file has grown or was rewritten, so the two parts may belong to different streams.
     if (end > 0 && got > 0 && restarts < RESTARTS_MAX) [end, restarts] = [0, restarts + 1];

@@ -120,7 +120,7 @@ export async function openInotify(): Promise<Inotify & WriterInotify> {
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];
-      for (let length = BUFFER_BYTES; length > BUFFER_BYTES - EVENT_BYTES_MAX; ) {
+      for (let length = BUFFER_BYTES; length > BUFFER_BYTES - EVENT_BYTES_MAX;) {
         length = read(fd, buffer, BUFFER_BYTES);
         for (let at = 0; at < length; at += HEADER_BYTES + buffer.readUInt32LE(at + 12))
           events.push(eventAt(buffer, at));

@@ -109,7 +109,7 @@ export class MountTable {
     if (direct !== undefined || !this.#hasNetwork || this.#allowsNetwork) return direct;
     let at = "/";
     let links = 0;
-    for (let rest = namesOf(path); rest.length > 0; ) {
+    for (let rest = namesOf(path); rest.length > 0;) {
       const [name = "", ...others] = rest;
       const next = join(at, name);
       const refused = this.refusal(next);

@@ -21,7 +21,7 @@ export async function copyRanges(
   const buffer = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, ranges.at(-1)?.to ?? 0));
   let at = 0;
   for (const { from, to } of ranges) {
-    for (at = from; at < to; ) {
+    for (at = from; at < to;) {
       const chunk = buffer.subarray(0, await readInPool(source, buffer.subarray(0, to - at), at));
       // The source was truncated.
       if (chunk.byteLength === 0) break;

@@ -96,7 +96,7 @@ export class WrittenEnd {
 
   /** A crashed program leaves its zeros in the file, and the next one writes after them. Each poll searches some of them. */
   #searchZeros(file: FileBytes, size: number): void {
-    for (let left = ZEROS_PER_POLL_BYTES; left > 0; ) {
+    for (let left = ZEROS_PER_POLL_BYTES; left > 0;) {
       // Don't count bytes that turned out to be text, or the remaining zeros would be searched over and over.
       this.#zerosLeft = Math.min(this.#zerosLeft, size - this.#textTo);
       if (this.#zerosLeft <= 0) return;
@@ -151,7 +151,7 @@ export function withoutZeros(bytes: Buffer): Buffer {
 /** The offset after the last non-zero byte. `from` must follow a non-zero byte. The search may miss text after a long gap. */
 function endOfText(file: FileBytes, from: number, size: number): number {
   let text = from;
-  for (let zeros = size; ; ) {
+  for (let zeros = size; ;) {
     if (zeros - text <= BLOCK_BYTES) return textEndIn(file, text, zeros);
     const middle = text + Math.floor((zeros - text) / 2);
     const found = textEndIn(file, middle, Math.min(middle + BLOCK_BYTES, zeros));

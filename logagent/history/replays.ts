@@ -126,7 +126,7 @@ export class Replays {
       })
       .finally(() => over.abort());
     let saved = "";
-    for (let isOver = false; !signal.aborted; ) {
+    for (let isOver = false; !signal.aborted;) {
       isOver = over.signal.aborted;
       const text = progressText({ ...progress, blockedBy: progress.blockedBy ?? blockedBy() });
       if (text !== saved && (await this.#save(replay, text, signal))) saved = text;

@@ -84,7 +84,7 @@ export function* visitBucket(
   bucket: Bucket,
   visit: (pair: BackendPair) => void,
 ): Generator<undefined, void> {
-  for (let from: Uint8Array = Buffer.alloc(0); ; ) {
+  for (let from: Uint8Array = Buffer.alloc(0); ;) {
     const pairs = [...backend.range(bucket, from, undefined, PAIRS_PER_STEP)];
     for (const pair of pairs) visit(pair);
     const last = pairs.at(-1);

@@ -81,7 +81,7 @@ function checkHead(file: PageSource): void {
 
 /** Blocks the thread, as LMDB's own reads do. */
 function fill(descriptor: number, target: Buffer, position: number): void {
-  for (let at = 0; at < target.length; ) {
+  for (let at = 0; at < target.length;) {
     const read = readSync(descriptor, target, at, target.length - at, position + at);
     if (read === 0) throw Object.assign(new Error(`it ends at byte ${position + at}`), { code: "EIO" });
     at += read;

@@ -34,7 +34,7 @@ export function* backendBatches(
   backend: Pick<Backend, "range">,
   bucket: Bucket,
 ): Generator<readonly BackendPair[], void> {
-  for (let from: Uint8Array = Buffer.alloc(0); ; ) {
+  for (let from: Uint8Array = Buffer.alloc(0); ;) {
     const batch: BackendPair[] = [];
     let bytes = 0;
     for (const pair of backend.range(bucket, from, undefined, BATCH_PAIRS_MAX)) {

@@ -115,7 +115,7 @@ async function requireZeros(file: ReadOnlyFile, end: number): Promise<void> {
 
 /** Segments are preallocated with zeros, so an all-zero sector indicates a torn write. */
 function hasZeroSector(bytes: Buffer, position: number): boolean {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + SECTOR_BYTES - ((position + at) % SECTOR_BYTES);
     if (isZero(bytes.subarray(at, end))) return true;
     at = end;

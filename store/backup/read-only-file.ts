@@ -28,7 +28,7 @@ export async function openReadOnly(path: string): Promise<OpenedFile> {
     fd: handle.fd,
     read: async (position, length) => {
       const target = Buffer.allocUnsafe(length);
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const { bytesRead } = await handle.read(target, done, length - done, position + done).catch(failed);
         if (bytesRead === 0) {
           throw damaged(path, `it ends at byte ${position + done}, expected ${position + length} or more`);

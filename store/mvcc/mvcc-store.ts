@@ -149,7 +149,7 @@ export class MvccStore {
     revision: number,
     visit: (meta: KeyMeta) => typeof STOP | undefined,
   ): Generator<undefined, void> {
-    for (let rest: KeyRange | undefined = range; rest !== undefined; ) {
+    for (let rest: KeyRange | undefined = range; rest !== undefined;) {
       if (rest !== range) yield;
       rest = this.#visitKeyMetaBatch(rest, revision, visit);
     }
@@ -191,7 +191,7 @@ export class MvccStore {
     const changes: Change[] = [];
     let bytes = 0;
     let last = from;
-    for (let cursor = encodeMainRevision(from); ; ) {
+    for (let cursor = encodeMainRevision(from); ;) {
       const { pairs, rest } = readPage(this.#backend, cursor, end);
       for (const { key, value } of pairs) {
         const { main, tombstone } = decodeRevisionKey(key);

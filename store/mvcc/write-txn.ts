@@ -72,7 +72,7 @@ export class WriteTxn {
   *deleteRange(range: KeyRange): Generator<undefined, number> {
     const { revision } = this;
     const found: KeyIndex[] = [];
-    for (let rest: KeyRange | undefined = range; rest !== undefined; ) {
+    for (let rest: KeyRange | undefined = range; rest !== undefined;) {
       if (rest !== range) yield;
       rest = this.#index.visit(rest, KEYS_PER_STEP, (index) => {
         if (index.at(revision) !== undefined) found.push(index);

@@ -73,7 +73,7 @@ function* writeUpTo(
   }
 
   function* writeData(data: Uint8Array): Generator<undefined, void> {
-    for (let at = 0; at < data.byteLength; ) {
+    for (let at = 0; at < data.byteLength;) {
       if (target.length >= endBytes) yield;
       const piece = data.subarray(at, at + endBytes - target.length);
       target.bytes(piece);

@@ -128,7 +128,7 @@ export class PeerConnection {
   async #run(): Promise<void> {
     const { limits, random } = this.#context;
     const { signal } = this.#stopping;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const attempt = await this.#attempt(signal);
       if (signal.aborted) return;
       const isStable = attempt.uptimeMs !== undefined && attempt.uptimeMs >= limits.stableMs;

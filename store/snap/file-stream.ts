@@ -12,7 +12,7 @@ const SYNC_EVERY_BYTES = 2 * 1024 * 1024;
 export async function* readFileStream(disk: Disk, path: string, bytes: number): AsyncGenerator<Uint8Array> {
   const file = await disk.open(path, { create: false });
   try {
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const chunk = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, bytes - at));
       const read = await file.read(chunk, at);
       if (read < chunk.length) {

@@ -339,7 +339,7 @@ async function hasEntry(disk: Disk, path: string, header: SegmentHeader): Promis
   try {
     const reader = new SegmentReader(file);
     const context = { number: header.firstFrame, chain: header.chain, salt: header.salt };
-    for (let position = SECTOR_BYTES; ; ) {
+    for (let position = SECTOR_BYTES; ;) {
       const read = await reader.frame(position, context);
       if (read.kind !== "frame") return read.kind === "damaged";
       if (read.header.entryCount > 0) return true;

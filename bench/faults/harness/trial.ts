@@ -91,7 +91,7 @@ export class Trial {
 
   /** The timeout is counted in polls, so it stretches when the machine is busy. */
   async until(holds: () => boolean, idleTimeoutMs = IDLE_TIMEOUT_MS): Promise<boolean> {
-    for (let idleMs = 0; idleMs < idleTimeoutMs; ) {
+    for (let idleMs = 0; idleMs < idleTimeoutMs;) {
       if (holds()) return true;
       const before = this.#follower.seen.size;
       await sleep(POLL_MS);

@@ -1,8 +1,7 @@
 import type { Problem } from "../../protocol/api.ts";
 
 export type PostResult<Value> =
-  | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly problem: Problem };
+  { readonly ok: true; readonly value: Value } | { readonly ok: false; readonly problem: Problem };
 
 const RESPONSE_MS_MAX = 120_000;
 const NO_RESPONSE: Problem = {

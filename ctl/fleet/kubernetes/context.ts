@@ -39,7 +39,7 @@ export interface Job {
 export async function runJob(job: Job, { clock, random, log, signal }: ControllerContext): Promise<void> {
   const { action, wakeable } = job;
   let logged: string | undefined;
-  for (let failures = 0; !signal.aborted; ) {
+  for (let failures = 0; !signal.aborted;) {
     const reason = await job.run().then(
       () => undefined,
       (error: unknown) => {

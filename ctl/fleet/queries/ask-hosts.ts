@@ -114,7 +114,7 @@ class Round<Response extends object> implements Outcomes<Response> {
     const { clock, signal } = this.#context;
     const asked = this.#open.size;
     const deadlineMs = this.#firstDueAtMs + OVERTIME_MS_MAX;
-    for (let pollAtMs = this.#firstDueAtMs; this.#open.size > 0; ) {
+    for (let pollAtMs = this.#firstDueAtMs; this.#open.size > 0;) {
       await clock.sleep(Math.max(0, pollAtMs - clock.monotonicMs()), { signal });
       const beganAtMs = clock.monotonicMs();
       await inBatchesOfKeys([...this.#open.keys()], (keys) => this.#read(keys));

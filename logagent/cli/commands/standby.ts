@@ -108,7 +108,7 @@ export class Standby implements AsyncDisposable {
   }
 
   async #keepHolding(): Promise<void> {
-    for (let tookMs = 0; !this.#isHandedOver; ) {
+    for (let tookMs = 0; !this.#isHandedOver;) {
       await sleepUnlessAborted(clock, Math.max(PAUSE.ms, tookMs * PAUSE.factor), this.#closing);
       const beganMs = threadCpuMs();
       try {

@@ -79,7 +79,7 @@ export class StoreLogin implements LoginSource {
     /** The logins received since the store last accepted one. */
     let received = 0;
     let askAtMs = 0;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       if (this.#login === undefined) await this.#load();
       await this.#save();
       if (this.#login !== undefined && !this.#isSuspect) {

@@ -90,7 +90,7 @@ async function send(tail: Tail, deps: LiveTailDeps, canceled: AbortSignal): Prom
       response.on("close", () => broken.abort(new Error("it closed the connection"))).resume();
     });
     const beganAtMs = clock.monotonicMs();
-    for (let sentAtMs = beganAtMs; deps.hasTask(tail.path); ) {
+    for (let sentAtMs = beganAtMs; deps.hasTask(tail.path);) {
       await sleepUnlessAborted(clock, SEND_EVERY_MS, { signal });
       signal.throwIfAborted();
       const nowMs = clock.monotonicMs();

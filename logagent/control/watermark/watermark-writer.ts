@@ -158,7 +158,7 @@ export class WatermarkWriter {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, random, isAlone } = this.#deps;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       this.watermarks.measure();
       // A config change reaches many hosts at once.
       if (this.#isKeyOutdated)

@@ -39,7 +39,7 @@ export function errorInfo(error: unknown): ErrorInfo {
 function resolveUntilDenied(path: string): Pick<Obstacle, "path" | "wanted"> {
   let at = "/";
   let rest = path.split("/");
-  for (let links = 0; rest.length > 0 && links <= LINKS_MAX; ) {
+  for (let links = 0; rest.length > 0 && links <= LINKS_MAX;) {
     const [name = "", ...others] = rest;
     const next = join(at, name);
     const stats = unlessSystemError(() => lstatSync(next));

@@ -48,7 +48,7 @@ export class ExportParser {
   push(chunk: Buffer): readonly JournalRecord[] {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     this.#rest = EMPTY;
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       at = this.#open === undefined ? this.#field(bytes, at) : this.#value(this.#open, bytes, at);
     return this.#done.splice(0);
   }

@@ -128,7 +128,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     const { signal } = this;
     const slice = new TimeSlice(clock);
     for (const { bytes } of messages) this.totals.bytesRead += bytes.length;
-    for (this.#next = 0; this.#next < messages.length; ) {
+    for (this.#next = 0; this.#next < messages.length;) {
       signal.throwIfAborted();
       const end = await this.#allowedEnd(messages, this.#next);
       while (this.#next < end) await this.#tryToShip(messages.slice(this.#next, end), slice);

@@ -93,7 +93,7 @@ export class BatchLedger {
 
   /** The file ranges, with adjacent runs coalesced. */
   *ranges(): Generator<Pick<Run, "file" | "from" | "to" | "lines">> {
-    for (let i = 0; i < this.#runs.length; ) {
+    for (let i = 0; i < this.#runs.length;) {
       const { file, from, to, lines } = this.#runs[i] as Run;
       let end = to;
       let sum = lines;

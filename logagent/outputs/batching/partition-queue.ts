@@ -97,7 +97,7 @@ export class PartitionQueue {
     this.#openCompression = delivery.compression;
     const { from, to, count } = delivery.spans;
     this.#queuedBytes += to - from + count * lineOverheadBytes;
-    for (let first = 0; first < delivery.spans.count; ) {
+    for (let first = 0; first < delivery.spans.count;) {
       if (this.#open === undefined) this.#openedAtMs = this.#context.deps.clock.monotonicMs();
       this.#open ??= this.#context.destination.newBatch(this.#host.info, delivery.compression);
       first = this.#open.append(delivery, { first, lineOverheadBytes });

@@ -62,7 +62,7 @@ export function partitionOf({ hash, localRacks }: Placement, layout: PartitionLa
   const { partitions, racks } = layout;
   let partition = hash % partitions;
   if (localRacks === undefined || !hasLocalPartition(localRacks, layout)) return partition;
-  for (let seed = hash; !localRacks.includes(racks?.byPartition[partition] ?? ""); ) {
+  for (let seed = hash; !localRacks.includes(racks?.byPartition[partition] ?? "");) {
     seed = (seed + PROBE_STEP) | 0;
     partition = (fmix32(seed) >>> 0) % partitions;
   }
@@ -140,7 +140,7 @@ export function partitionRuns(spans: LineSpans, stripeSize?: number): readonly P
   const runs: PartitionRun[] = [];
   const { parts = [] } = spans;
   let marked = 0;
-  for (let first = 0; first < count; ) {
+  for (let first = 0; first < count;) {
     const key = keyAt(first);
     const route = routes?.[first] ?? 0;
     const stripe = stripeAt(first);

@@ -12,8 +12,7 @@ export interface BatchFailure {
 }
 
 export type Outcome =
-  | { readonly kind: "committed" | "aborted" }
-  | { readonly kind: "lost"; readonly error: ProducerLost };
+  { readonly kind: "committed" | "aborted" } | { readonly kind: "lost"; readonly error: ProducerLost };
 
 /** One attempt to commit some transaction batches together with their positions. */
 export class Transaction {

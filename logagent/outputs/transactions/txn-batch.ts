@@ -173,7 +173,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     const partition = this.backlog.assignPartition(slice);
     const target = `${partition} ${topic}`;
     if (this.#open.get(target)?.compression !== compression) this.#closeBatch(target);
-    for (let first = 0; first < spans.count; ) {
+    for (let first = 0; first < spans.count;) {
       const open = this.#open.get(target) ?? {
         topic,
         partition,

@@ -46,7 +46,7 @@ export function frameStream(rows: Rows, text: StreamText, framing: StreamFraming
   let { position }: { position: LinePosition } = text;
   let count = 0;
   let at = text.from;
-  for (let next = 0; next <= text.breaks.length; ) {
+  for (let next = 0; next <= text.breaks.length;) {
     const to = text.breaks[next] ?? text.to;
     const flush = next < text.breaks.length ? FLUSH_ALL : framing.flush;
     const piece = {

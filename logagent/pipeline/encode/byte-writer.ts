@@ -156,7 +156,7 @@ export class ByteWriter implements ByteSource {
     const { bytes, view } = source;
     // The last word may extend past the text.
     const wordsEnd = Math.min(end, bytes.length - 3);
-    for (let i = start; i < end; ) {
+    for (let i = start; i < end;) {
       this.reserve(end - i + ESCAPE_BYTES_MAX);
       const target = this.view;
       let at = this.length;
@@ -189,7 +189,7 @@ export class ByteWriter implements ByteSource {
 
   /** Copies valid JSON onto one line, and replaces invalid UTF-8. In JSON, a line break can only be whitespace. */
   copyJson({ bytes, view }: ByteSource, start: number, end: number): void {
-    for (let i = start; i < end; ) {
+    for (let i = start; i < end;) {
       this.reserve(end - i + ESCAPE_BYTES_MAX);
       const target = this.view;
       let at = this.length;

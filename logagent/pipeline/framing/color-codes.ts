@@ -35,7 +35,7 @@ export function uncolored({
   if (first === end) return undefined;
   const plain = Buffer.allocUnsafe(end - start);
   let length = 0;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const skipped = bytes[at] === ESC ? codeLength(bytes, at, end) : 0;
     if (skipped === 0) plain[length++] = bytes[at++]!;
     at += skipped;

@@ -95,7 +95,7 @@ function utf16Lines(low: 0 | 1): LineCoding {
     bytesPerUtf8Max: 2,
     restBytesMin: 4,
     newline(bytes, from, end) {
-      for (let found = from; ; ) {
+      for (let found = from; ;) {
         const low10 = bytes.indexOf(LF, found);
         if (low10 === -1) return -1;
         const at = low10 - low;
@@ -129,7 +129,7 @@ function cutsBetween(
     },
     fit(bytes, from, to, utf8Bytes) {
       let left = utf8Bytes;
-      for (let at = from; at < to; ) {
+      for (let at = from; at < to;) {
         // Fast path: most log bytes are ASCII, which is the same in every encoding except UTF-16.
         const isAscii = unitBytes === 1 && (bytes[at] as number) < 0x80;
         const next = isAscii ? at + 1 : Math.min(at + length(bytes, at, to), to);

@@ -379,7 +379,7 @@ function piecesOf(
   }
   const whole = skippedBytes === 0 ? text : Buffer.concat([text, TRUNCATION_MARK]);
   const pieces: Buffer[] = [];
-  for (let at = 0; at < whole.length; ) {
+  for (let at = 0; at < whole.length;) {
     const end = UTF_8_LINES.fit(whole, at, whole.length, maxLineBytes);
     pieces.push(whole.subarray(at, end));
     at = end;

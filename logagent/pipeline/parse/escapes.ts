@@ -106,7 +106,7 @@ export function writeUnescaped(
   { mark, read }: Escaping = JSON_ESCAPES,
 ): number {
   let next = at;
-  for (let i = from; i < to; ) {
+  for (let i = from; i < to;) {
     const byte = bytes[i]!;
     const escaped = byte === mark ? read(bytes, i, to) : NO_ESCAPE;
     if (escaped === NO_ESCAPE) {

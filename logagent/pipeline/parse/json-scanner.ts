@@ -313,7 +313,7 @@ class JsonScanner {
     const bytes = this.#bytes;
     const view = this.#view;
     const end = this.#end;
-    for (let at = start + 1; at < end; ) {
+    for (let at = start + 1; at < end;) {
       for (; at + 4 < end; at += 4) {
         const special = specialBytes(view.getInt32(at, true));
         if (special === 0) continue;

@@ -88,7 +88,7 @@ function unescapedIndex(origin: Origin, offset: number): number {
 /** The number of escapes that start at or before `position`. `column` selects one of an escape's four numbers. */
 function countUpTo(escapes: Uint32Array, column: 0 | 2, position: number): number {
   let count = 0;
-  for (let high = escapes.length / 4; count < high; ) {
+  for (let high = escapes.length / 4; count < high;) {
     const middle = (count + high) >>> 1;
     if (escapes[4 * middle + column]! <= position) count = middle + 1;
     else high = middle;
@@ -100,7 +100,7 @@ const character = Buffer.alloc(4);
 
 function escapesOf({ escaped: { bytes, start, end }, escaping: { mark, read } }: Origin): Uint32Array {
   const escapes: number[] = [];
-  for (let at = start, index = 0; at < end; ) {
+  for (let at = start, index = 0; at < end;) {
     const one = bytes[at] === mark ? read(bytes, at, end) : NO_ESCAPE;
     const nextIndex = index + (one === NO_ESCAPE ? 1 : writeEscaped(character, 0, one));
     const next = at + (one === NO_ESCAPE ? 1 : escapeLength(one));

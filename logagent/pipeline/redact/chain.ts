@@ -23,7 +23,7 @@ export function chained(
   const items = [...replacements, ...found].sort((a, b) => a.start - b.start || a.end - b.end);
   const edits: Mask[] = [];
   shift = span.start;
-  for (let next = 0; next < items.length; ) {
+  for (let next = 0; next < items.length;) {
     const { start } = items[next]!;
     const spanStart = start + shift;
     const matches: Mask[] = [];

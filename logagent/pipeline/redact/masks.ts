@@ -27,7 +27,7 @@ export class Masks {
     const start = span.offsetAt(span.start);
     const end = span.offsetAt(span.end);
     let first = 0;
-    for (let high = masks.length; first < high; ) {
+    for (let high = masks.length; first < high;) {
       const middle = (first + high) >>> 1;
       if (masks[middle]!.end > start) high = middle;
       else first = middle + 1;

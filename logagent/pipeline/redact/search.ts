@@ -188,7 +188,7 @@ export class Search {
     const { ofStrings } = this.#rules;
     const { bytes, start, end } = span;
     if (ofStrings.length === 0) return;
-    for (let open = closingQuote(bytes, start, end); open !== -1; ) {
+    for (let open = closingQuote(bytes, start, end); open !== -1;) {
       const close = closingQuote(bytes, open + 1, end);
       if (close !== -1) this.#inForm({ ...form, span: span.slice(open + 1, close) }, ofStrings);
       open = close;

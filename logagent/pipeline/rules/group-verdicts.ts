@@ -85,7 +85,7 @@ export class GroupVerdicts {
     const classify = joiner.classifier(bytes);
     let state = from;
     let isConfirmed = false;
-    for (let start = 0; start <= bytes.length && state !== CLOSED; ) {
+    for (let start = 0; start <= bytes.length && state !== CLOSED;) {
       const newline = bytes.indexOf(LF, start);
       const end = newline === -1 ? bytes.length : newline;
       const kind = classify({ bytes, start, end: bytes[newline - 1] === CR ? end - 1 : end });

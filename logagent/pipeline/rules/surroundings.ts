@@ -302,7 +302,7 @@ function precedingBytes({ bytes, preceding }: PipelineInput, end: number, count:
 function lastLine(text: Buffer, coding: LineCoding): Buffer {
   if (coding.unitBytes === 1) return text.subarray(text.lastIndexOf(LF) + 1);
   let start = text.length % coding.unitBytes;
-  for (let newline = 0; newline !== -1; ) {
+  for (let newline = 0; newline !== -1;) {
     newline = coding.newline(text, start, text.length);
     if (newline !== -1) start = newline + coding.unitBytes;
   }

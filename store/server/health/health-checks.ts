@@ -87,5 +87,5 @@ async function livenessFailure(replica: Replica): Promise<string | undefined> {
 
 function readOneKey({ state }: Replica): void {
   const read = state.range(RangeRequest.fromPartial({ key: Buffer.from("health"), limit: 1 }));
-  for (let step = read.next(); step.done !== true; ) step = read.next();
+  for (let step = read.next(); step.done !== true;) step = read.next();
 }

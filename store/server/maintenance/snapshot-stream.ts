@@ -120,7 +120,7 @@ function exhausted(reason: string): CallError {
 
 async function measure(buckets: readonly BoltBucket[], signal: AbortSignal): Promise<BoltLayout> {
   const steps = measureBolt(buckets);
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const step = steps.next();
     if (step.done === true) return step.value;
     bytes += step.value;
@@ -136,7 +136,7 @@ function* piecesOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
   const piece = Buffer.allocUnsafe(PIECE_BYTES);
   let filled = 0;
   for (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(piece, filled, at);
       at += copied;
       filled = (filled + copied) % PIECE_BYTES;

@@ -142,7 +142,7 @@ export class RevisionReader {
 
   /** Takes the events of one watch response, which may span several revisions. */
   receive(events: readonly KeyAt[]): void {
-    for (let from = 0; from < events.length; ) {
+    for (let from = 0; from < events.length;) {
       const revision = events[from]?.revision ?? 0;
       let to = from + 1;
       while (events[to]?.revision === revision) to += 1;

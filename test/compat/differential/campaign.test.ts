@@ -5,10 +5,14 @@ import { generate, ROUND_OPERATIONS } from "./generate.ts";
 import type { Operation } from "./operations.ts";
 import { emptyTally, operationsIn } from "./tally.ts";
 
-test("generate() is deterministic for a seed and round, and varies with both", () => {
-  const of = (seed: number, round: number, count = 50) => JSON.stringify(generate({ seed, round, count }));
-  assert.equal(of(1, 0), JSON.stringify(generate({ seed: 1, round: 0, count: 80 }).slice(0, 50)));
-  assert.equal(new Set([of(1, 0), of(1, 1), of(2, 0)]).size, 3);
+test("generate() is deterministic for a seed and round, and varies with both", async () => {
+  const of = async (seed: number, round: number, count = 50) =>
+    JSON.stringify(await generate({ seed, round, count }));
+  assert.equal(
+    await of(1, 0),
+    JSON.stringify((await generate({ seed: 1, round: 0, count: 80 })).slice(0, 50)),
+  );
+  assert.equal(new Set([await of(1, 0), await of(1, 1), await of(2, 0)]).size, 3);
 });
 
 test("runRounds() stops at a failure, and resumes the missing rounds from saved progress", async () => {

@@ -51,7 +51,7 @@ export async function runRounds(
   const work = async () => {
     for (let round = waiting.shift(); round !== undefined && failed.length === 0; round = waiting.shift()) {
       const count = Math.min(ROUND_OPERATIONS, progress.operations - round * ROUND_OPERATIONS);
-      const operations = generate({ seed, round, count });
+      const operations = await generate({ seed, round, count });
       const { tally, failure } = await run(operations);
       if (failure === undefined) {
         addTally(progress.tally, tally);
@@ -120,9 +120,9 @@ export async function shrink<Step>(
   // The cause is usually just before the failure, so try suffixes first.
   for (let length = 1; length < shortest.length && tries < triesMax; length *= 4)
     await isBetter(shortest.slice(-length));
-  for (let length = shortest.length; length > 1; ) {
+  for (let length = shortest.length; length > 1;) {
     length = Math.ceil(Math.min(length, shortest.length) / 2);
-    for (let from = 0; from < shortest.length && length < shortest.length && tries < triesMax; )
+    for (let from = 0; from < shortest.length && length < shortest.length && tries < triesMax;)
       if (!(await isBetter(shortest.toSpliced(from, length)))) from += length;
   }
   return shortest;

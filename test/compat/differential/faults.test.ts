@@ -31,7 +31,7 @@ test("runRound() detects a watch that drops the last event of a revision", async
         (message as WatchResponse).events.pop();
     },
   };
-  const { failure } = await runRound(generate({ seed: 1, round: 0, count: 2_000 }), fault);
+  const { failure } = await runRound(await generate({ seed: 1, round: 0, count: 2_000 }), fault);
   assert.equal(failure?.signature, "Watch.events.length");
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Method } from "./methods.ts";
 import type { Caller, Operation } from "./operations.ts";
 import * as requests from "./requests.ts";
@@ -10,15 +10,17 @@ type Steps = fc.Arbitrary<readonly Operation[]>;
 export const ROUND_OPERATIONS = 20_000;
 
 /** Generates the operations of one round. It is deterministic, and a smaller `count` gives a prefix. */
-export function generate(options: {
+export async function generate(options: {
   readonly seed: number;
   readonly round: number;
   readonly count: number;
-}): Operation[] {
+}): Promise<Operation[]> {
   const { round, count } = options;
   const seed = (Math.imul(options.seed, 1_000_003) + round) | 0;
-  const operations = fc.sample(STEPS, { seed, numRuns: count, unbiased: true }).flat();
-  for (const { at, gap, kinds } of fc.sample(RESTARTS, { seed, numRuns: 1, unbiased: true })) {
+  const sample = <Value>(values: fc.Arbitrary<Value>, numRuns: number) =>
+    fc.sample<Value>(values, { seed, numRuns, plugins: [fc.unbiased()] });
+  const operations = (await sample(STEPS, count)).flat();
+  for (const { at, gap, kinds } of await sample(RESTARTS, 1)) {
     operations.splice(at, 0, { kind: kinds[0] });
     operations.splice(at + gap, 0, { kind: kinds[1] });
   }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mostly, seldom, weighted } from "./weights.ts";
 
 // Request generators. See `resolve()` in operations.ts for placeholders such as "b:a".

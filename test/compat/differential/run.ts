@@ -65,7 +65,7 @@ async function runAll(operations: number): Promise<void> {
 }
 
 async function runOne(round: number): Promise<void> {
-  const operations = generate({ seed, round, count: ROUND_OPERATIONS });
+  const operations = await generate({ seed, round, count: ROUND_OPERATIONS });
   const { tally, failure } = await runRound(operations);
   if (failure === undefined) console.log(`${tallyText(tally)}\nThe round left no difference unexplained.`);
   else {

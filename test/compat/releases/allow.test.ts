@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import { checkConfig } from "../../../ctl/fleet/lists/check-config.ts";
 import { orProblem } from "../../../ctl/fleet/lists/entries.ts";
@@ -19,10 +19,10 @@ function isAccepted(glob: string, accepts: StatusAccepts | undefined): boolean {
   return !("problem" in orProblem(() => checkConfig(list, accepts)));
 }
 
-test("logctl predicts which paths the allow option of a 0.3.0 agent covers, and today's agent accepts them all", () => {
+test("logctl predicts which paths the allow option of a 0.3.0 agent covers, and today's agent accepts them all", async () => {
   const part = fc.constantFrom("a", "ab", "*", "?", "a*", "a*b", "**", "[ab]", "{a,b}", "{a,b}*");
   const glob = fc.array(part, { minLength: 1, maxLength: 2 }).map((parts) => `/v/${parts.join("/")}`);
-  fc.assert(
+  await fc.assert(
     fc.property(glob, glob, (allowed, wanted) => {
       const rules = { allow: [allowed], variables: new Map() };
       const isCovered = released.compileAllowed(rules.allow).covers(wanted);

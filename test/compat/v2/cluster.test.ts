@@ -48,7 +48,7 @@ async function historyOf(key: string): Promise<Pick<Waiter, "events">> {
 test("compare-and-swap on three members loses no increment", async () => {
   await withRetries(() => first.put("/count/n", "value=0"));
   await everywhere(4, async (client) => {
-    for (let status = 412; status === 412; ) {
+    for (let status = 412; status === 412;) {
       const { node } = (await withRetries(() => client.get("/count/n"))).body;
       const form = `value=${Number(node.value) + 1}&prevIndex=${node.modifiedIndex}`;
       ({ status } = await withRetries(() => client.put("/count/n", form)));

@@ -46,7 +46,7 @@ test("waiting for modifiedIndex + 1 sees each change once, despite v3 writes and
   const names = ["a", "b", "c", "d", "e"];
   await Promise.all(names.map((name) => client.put(`/chain/${name}`, "ttl=0")));
   const seen = [];
-  for (let next = index + 1; seen.length < 2 * names.length; ) {
+  for (let next = index + 1; seen.length < 2 * names.length;) {
     const { body } = await client.get(`/chain?wait=true&recursive=true&waitIndex=${next}`);
     seen.push(`${body.action} ${body.node.key}`);
     next = body.node.modifiedIndex + 1;

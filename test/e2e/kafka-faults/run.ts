@@ -72,7 +72,7 @@ async function runFaults(fixture: FaultFixture, plan: Plan): Promise<boolean> {
   const random = seededRandom(plan.seed);
   const audit = new Audit(cluster.direct);
   if (!(await check(fixture, audit, { title: "start", detail: "no fault" }))) return false;
-  for (let injected = 0; injected < plan.faults; ) {
+  for (let injected = 0; injected < plan.faults;) {
     for (const [kind, fault] of shuffled(plan.kinds, random).slice(0, plan.faults - injected)) {
       injected += 1;
       // Two overlapping broker faults could lose lines through no fault of the agent.

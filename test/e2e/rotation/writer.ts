@@ -54,7 +54,7 @@ class LogFile {
     const bytes = Math.floor(this.#owed);
     if (bytes === 0) return;
     const parts = [this.#rest];
-    for (let ready = this.#rest.length; ready < bytes; ) {
+    for (let ready = this.#rest.length; ready < bytes;) {
       const line = lineOf(this.#name, this.#lines);
       this.#lines += 1;
       parts.push(line);

@@ -63,7 +63,7 @@ export function streamOf(
 ): { readonly text: string; readonly starts: readonly number[] } {
   const lines: string[] = [];
   const starts: number[] = [];
-  for (let at = 0; at < bytes; ) {
+  for (let at = 0; at < bytes;) {
     const line = lineOf(log, lines.length);
     starts.push(at);
     lines.push(line);

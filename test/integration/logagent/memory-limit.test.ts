@@ -68,7 +68,7 @@ suite("memory.max", () => {
 /** Returns the number of bytes written. */
 function writeLines(file: string): number {
   let bytes = 0;
-  for (let line = 0; bytes < FILE_BYTES; ) {
+  for (let line = 0; bytes < FILE_BYTES;) {
     let text = "";
     for (const end = line + LINES_AT_A_TIME; line < end; line++)
       text += `${`line ${line} `.padEnd(120, "x")}\n`;

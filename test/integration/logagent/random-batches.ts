@@ -72,7 +72,7 @@ export function digestOfSeed(seed: number): string {
   const options = { recordsBytesMax: pick(500, 20_000, 1 << 20), buffers: new RecordBuffers() };
   let encoder = new RecordBatchEncoder(options);
   for (const readAtMs of [1e12, 1e12 + pick(-5, 0, 1e6)]) {
-    for (let first = 0; first < spans.count; ) {
+    for (let first = 0; first < spans.count;) {
       first = encoder.append({ topic: "t", file, spans, readAtMs, headers: true }, template, first);
       hash.update(encoder.records).update(`${encoder.count} ${checksum(encoder.records, seed)}`);
       if (first === spans.count) break;

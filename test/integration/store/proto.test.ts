@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import * as wire from "@bufbuild/protobuf/wire";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BinaryReader } from "../../../store/proto/binary-reader.ts";
 import { BinaryWriter } from "../../../store/proto/binary-writer.ts";
 import { Permission_Type } from "../../../store/proto/gen/auth.ts";
@@ -429,7 +429,7 @@ describe("BinaryWriter", () => {
   });
 });
 
-test("reader and writer agree with @bufbuild/protobuf on any value", () => {
+test("reader and writer agree with @bufbuild/protobuf on any value", async () => {
   const value = fc.record({
     i32: fc.integer(),
     u32: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
@@ -441,7 +441,7 @@ test("reader and writer agree with @bufbuild/protobuf on any value", () => {
     text: fc.string({ unit: "grapheme", maxLength: 300 }),
     bytes: fc.uint8Array({ maxLength: 300 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(value, (v) => {
       const ours = new BinaryWriter().int32(v.i32).uint32(v.u32).int64(v.i64).uint64(v.u64).int64(v.safe);
       const bytes = ours.uint64(v.safeUnsigned).bool(v.bool).string(v.text).bytes(v.bytes).finish();

@@ -82,7 +82,7 @@ export class WriterProcess {
   /** Sends more lines, at LINES_PER_SECOND. */
   async write(lines: number): Promise<void> {
     const last = this.#written + lines;
-    for (let owed = 1; this.#written < last; ) {
+    for (let owed = 1; this.#written < last;) {
       for (; owed >= 1 && this.#written < last; owed -= 1) {
         this.#written += 1;
         const hasRoom = this.#child.stdin?.write(`${lineOf(this.#written)}\n`);

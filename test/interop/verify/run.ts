@@ -97,7 +97,7 @@ test("names and repairs exactly the records that a recreated topic had", async (
 
 test(`raises no false alarm in ${ROUNDS} rounds of faults that remove no record`, async () => {
   const faults = Object.entries(FAULTS);
-  for (let round = 0; round < ROUNDS; ) {
+  for (let round = 0; round < ROUNDS;) {
     {
       using _ = writeContinuously();
       do {

@@ -596,7 +596,7 @@ function covered(content: Content, batches: readonly Batch[]): ByteSet {
 }
 
 function* linesOf({ id, from, bytes }: Batch): Generator<Batch> {
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const end = bytes.indexOf(LF, start) + 1 || bytes.length;
     yield { id, from: from + start, bytes: bytes.subarray(start, end) };
     start = end;

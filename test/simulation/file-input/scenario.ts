@@ -111,11 +111,7 @@ export const DEFAULTS: Settings = {
 
 /** An operation that does not apply, such as deleting a missing file, does nothing. So any subset of a scenario is one too. */
 export type Operation =
-  | FileOperation
-  | AgentOperation
-  | QueryOperation
-  | BrokerOperation
-  | ExactlyOnceOperation;
+  FileOperation | AgentOperation | QueryOperation | BrokerOperation | ExactlyOnceOperation;
 
 type Op<Name extends string, Fields = unknown> = { readonly op: Name } & Readonly<Partial<Fields>>;
 

@@ -45,7 +45,7 @@ async function openChanged(segmentIndex: number, bytes: Buffer): Promise<readonl
 /** Returns the offsets of the frames in an intact segment. */
 function frameStarts(segment: Buffer): number[] {
   const starts: number[] = [];
-  for (let at = SECTOR_BYTES; at < segment.length && segment[at] !== 0; ) {
+  for (let at = SECTOR_BYTES; at < segment.length && segment[at] !== 0;) {
     starts.push(at);
     at += paddedFrameBytes(segment.readUInt32LE(at + 16));
   }

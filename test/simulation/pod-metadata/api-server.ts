@@ -48,7 +48,7 @@ export class ApiServer {
       yield { metadata: { resourceVersion: String(this.#events.length) }, items };
       return;
     }
-    for (let version = Number(query.resourceVersion); !this.#isSilent(); ) {
+    for (let version = Number(query.resourceVersion); !this.#isSilent();) {
       this.#throwIfFailing();
       if (version < this.#events.length) yield this.#events[version++];
       else await untilAborted(this.#changed.promise, { signal });

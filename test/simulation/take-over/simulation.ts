@@ -171,7 +171,7 @@ async function ship(
 
   const agent = await begin();
   await agent.apply([entry]);
-  for (let quiet = 0; quiet < QUIET_POLLS_MS.length; ) {
+  for (let quiet = 0; quiet < QUIET_POLLS_MS.length;) {
     const { deliveryCount } = sink;
     await agent.poll();
     sink.settleAll();

@@ -5,14 +5,7 @@ import { invariant } from "../../../base/invariant.ts";
 import type { Random } from "../../../base/random.ts";
 
 export type DiskOperation =
-  | "open"
-  | "read"
-  | "write"
-  | "truncate"
-  | "sync"
-  | "rename"
-  | "remove"
-  | "syncFolder";
+  "open" | "read" | "write" | "truncate" | "sync" | "rename" | "remove" | "syncFolder";
 
 /**
  * An in-memory disk that tracks what is synced. `crash()` simulates a power failure: each unsynced write is kept,
@@ -313,7 +306,7 @@ function survivors(change: FileChange, random: Random): readonly FileChange[] {
   if (roll < 2 / 3 || change.kind === "truncate") return [];
   const kept: FileChange[] = [];
   const end = change.position + change.bytes.length;
-  for (let at = change.position; at < end; ) {
+  for (let at = change.position; at < end;) {
     const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
     if (random.next() < 0.5) {
       const bytes = change.bytes.subarray(at - change.position, next - change.position);

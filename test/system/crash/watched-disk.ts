@@ -30,7 +30,7 @@ export function noteAcknowledged(journal: string): void {
 export function readJournal(journal: string): DiskEvent[] {
   const all = readFileSync(journal);
   const events: DiskEvent[] = [];
-  for (let at = 0; at < all.length; ) {
+  for (let at = 0; at < all.length;) {
     const end = at + HEAD_BYTES + all.readUInt32LE(at + 16);
     const bytes = all.subarray(at + HEAD_BYTES, end);
     events.push({ kind: KINDS[all.readUInt8(at)], position: all.readUInt32LE(at + 8), bytes });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type ByteRange,
   bytesIn,
@@ -15,8 +15,8 @@ const range = fc.tuple(fc.nat(40), fc.nat(40));
 const OFFSETS = Array.from({ length: 42 }, (_, n) => n);
 const covers = (ranges: readonly ByteRange[], n: number) => ranges.some(([from, to]) => n >= from && n < to);
 
-test("byte ranges behave like sets of offsets", () => {
-  fc.assert(
+test("byte ranges behave like sets of offsets", async () => {
+  await fc.assert(
     fc.property(fc.array(range), fc.array(range), range, (some, others, window) => {
       const check = (ranges: readonly ByteRange[], isMember: (n: number) => boolean) => {
         assert.deepEqual(

@@ -31,7 +31,7 @@ export async function waitForHosts(options: WaitOptions): Promise<WaitResult> {
   const late = new Set(ips);
   const view = new WaitView(io);
   using changes = new HostChanges(live, clock);
-  for (let progressAtMs = 0; ; ) {
+  for (let progressAtMs = 0; ;) {
     io.signal.throwIfAborted();
     const fleet = live.current;
     const changed = changes.take();

@@ -42,7 +42,7 @@ export class PatternIndex<Value> {
     const prefixes = this.#prefixes;
     const start = folder === "/" ? "/" : `${folder}/`;
     let from = 0;
-    for (let to = prefixes.length; from < to; ) {
+    for (let to = prefixes.length; from < to;) {
       const middle = (from + to) >>> 1;
       if ((prefixes[middle] ?? "") < start) from = middle + 1;
       else to = middle;

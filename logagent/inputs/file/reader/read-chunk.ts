@@ -191,7 +191,7 @@ async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: 
   const { size } = file;
   let end = 0;
   try {
-    for (let got = -1; got !== 0 && end < bytes.byteLength && (got === -1 || position + end < size); ) {
+    for (let got = -1; got !== 0 && end < bytes.byteLength && (got === -1 || position + end < size);) {
       const rest = bytes.subarray(end);
       const isLarge = rest.byteLength > SMALL_CHUNK_BYTES && file.failedReads === 0;
       got = await (isLarge

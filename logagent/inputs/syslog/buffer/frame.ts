@@ -161,7 +161,7 @@ export function messagesOf(
  */
 export function recoverableBytes(segment: SegmentBytes, syncedBytes: number): number {
   let synced = syncedBytes;
-  for (let at = nextFrameFrom(segment, 0); at !== undefined; ) {
+  for (let at = nextFrameFrom(segment, 0); at !== undefined;) {
     const frame = frameAt(segment, at) as Frame;
     synced = Math.max(synced, frame.syncedBytes);
     at = nextFrameFrom(segment, frame.end);

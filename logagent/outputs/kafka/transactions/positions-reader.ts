@@ -56,7 +56,7 @@ export class PositionsReader {
     }
     const found = new Map<string, Position>();
     let advancedAtMs = clock.monotonicMs();
-    for (let offset = await this.offsetOf("start"); offset < end; ) {
+    for (let offset = await this.offsetOf("start"); offset < end;) {
       const request = { ...this.#target, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };
       const { changes, nextOffset = offset } = await this.#decode(await this.#requestLeader(FETCH, request));
       for (const { key, value } of changes) {

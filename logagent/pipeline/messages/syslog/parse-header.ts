@@ -207,7 +207,7 @@ function timeSuffixes(
 ): { readonly year: string | undefined; readonly zone: string | undefined; readonly rest: string } {
   let year: string | undefined;
   let zone: string | undefined;
-  for (let rest = text; ; ) {
+  for (let rest = text; ;) {
     const [written = "", offset, word = offset ?? ""] = TIME_SUFFIX.exec(rest) ?? [];
     const after = rest.slice(written.length);
     // Cisco devices allow arbitrary zone names.

@@ -23,7 +23,7 @@ export async function* splitObjects(
   let buffer: Buffer = Buffer.alloc(0);
   let bufferedBytes = 0;
   for await (const chunk of body) {
-    for (let start = scanner.skipWhitespace(chunk, 0); start < chunk.length; ) {
+    for (let start = scanner.skipWhitespace(chunk, 0); start < chunk.length;) {
       const end = scanner.scan(chunk, start);
       const bytes = bufferedBytes + end - start;
       if (bytes > bytesMax) throw tooLarge(bytesMax);

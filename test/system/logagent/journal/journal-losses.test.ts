@@ -14,7 +14,7 @@ function vacuum(journal: TestJournal): void {
 function damage(file: string, isDamaged: (seqnum: number) => boolean): void {
   const bytes = readFileSync(file);
   const number = (at: number) => Number(bytes.readBigUInt64LE(at));
-  for (let at = number(88); at <= number(136); ) {
+  for (let at = number(88); at <= number(136);) {
     const size = number(at + 8);
     if (bytes[at] === 3 && isDamaged(number(at + 16))) bytes.fill(0, at, at + 16);
     at += Math.ceil(size / 8) * 8;

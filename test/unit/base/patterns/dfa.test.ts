@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import { compilePattern, patternProblem, rangeOf } from "../../../../base/patterns/linear-pattern.ts";
 import { seedCount } from "../../../support/seed-count.ts";
@@ -81,8 +81,8 @@ function randomLetters(length: number): string {
 }
 
 suite("Dfa", () => {
-  test("finds the same matches and groups as re2js [slow]", () => {
-    fc.assert(
+  test("finds the same matches and groups as re2js [slow]", async () => {
+    await fc.assert(
       fc.property(
         pattern,
         fc.array(fc.tuple(text, text), { minLength: 4, maxLength: 4 }),

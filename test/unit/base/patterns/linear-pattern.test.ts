@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import {
   compilePattern,
@@ -12,7 +12,7 @@ import {
 
 const matchesOf = (text: string, bytes: Uint8Array, max = 100): [number, number][] => {
   const found: [number, number][] = [];
-  for (let at = 0; at <= bytes.length && found.length < max; ) {
+  for (let at = 0; at <= bytes.length && found.length < max;) {
     const [from, to] = compilePattern(text).find(rangeOf(bytes), at) ?? [];
     if (from === undefined || to === undefined) break;
     found.push([from, to]);
@@ -115,7 +115,7 @@ suite("LinearPattern", () => {
     ]);
   });
 
-  test("agrees with RegExp on the syntax that both support [slow]", () => {
+  test("agrees with RegExp on the syntax that both support [slow]", async () => {
     const atom = fc.constantFrom(
       "a",
       "b",
@@ -137,7 +137,7 @@ suite("LinearPattern", () => {
         parts.map(([one, many]) => (["^", "$", "\\b"].includes(one) ? one : one + many)).join(""),
       );
     const text = fc.string({ unit: fc.constantFrom("a", "b", "c", "1", " "), maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, text, (source, line) => {
         const expected = [...line.matchAll(new RegExp(source, "g"))].filter(([found]) => found !== "");
         const found = matchesOf(source, Buffer.from(line)).filter(([from, to]) => from < to);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compilePattern, patternProblem, rangeOf } from "../../../../base/patterns/linear-pattern.ts";
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
@@ -85,8 +85,8 @@ function randomLetters(length: number): string {
 }
 
 suite("LinearPattern.find() with lookaround", () => {
-  test("finds the same matches and groups as RegExp [slow]", () => {
-    fc.assert(
+  test("finds the same matches and groups as RegExp [slow]", async () => {
+    await fc.assert(
       fc.property(pattern, fc.constantFrom("", "i", "m", "s"), searches, (body, flags, lines) => {
         const source = `${flags && `(?${flags})`}${body}`;
         for (const [before, rest] of lines) {
@@ -101,9 +101,9 @@ suite("LinearPattern.find() with lookaround", () => {
     );
   });
 
-  test("finds the same as RegExp when the DFA gives up [slow]", () => {
+  test("finds the same as RegExp when the DFA gives up [slow]", async () => {
     let fresh = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, text, text, (body, before, rest) => {
         // A new DFA runs out of columns on the rare letters, before the body has matched.
         const source = `${RARE_LETTERS.join("")}(?<!${fresh++})(?:.|\\n)*?(?:${body})`;

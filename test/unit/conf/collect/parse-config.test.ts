@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { compileAllowed } from "../../../../conf/collect/allow.ts";
 import type { Entry, FileEntry } from "../../../../conf/collect/entry.ts";
@@ -298,11 +298,11 @@ suite("findJsonError()", () => {
     assert.equal(error === undefined, isJson, `${JSON.stringify(text)}: ${error?.reason}`);
   };
 
-  test("agrees with JSON.parse on JSON", () => {
-    fc.assert(fc.property(fc.json(), agrees), { examples: [['{"a":1,"a":2}']] });
+  test("agrees with JSON.parse on JSON", async () => {
+    await fc.assert(fc.property(fc.json(), agrees), { examples: [['{"a":1,"a":2}']] });
   });
 
-  test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted [slow]", () => {
+  test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted [slow]", async () => {
     const mutated = fc
       .tuple(
         fc.json(),
@@ -314,7 +314,7 @@ suite("findJsonError()", () => {
         const from = at % (text.length + 1);
         return text.slice(0, from) + put + text.slice(replaces ? from + 1 : from);
       });
-    fc.assert(fc.property(mutated, agrees), { numRuns: 2000 });
+    await fc.assert(fc.property(mutated, agrees), { numRuns: 2000 });
   });
 
   test("rejects 100,000 nested brackets at the nesting limit", () => {
@@ -405,18 +405,18 @@ suite("insideAllow()", () => {
   const pieces = fc.constantFrom("a", "b", ".", "*", "?", "[ab]", "[a-c]", "[!a]", "[!ab]", "{a,b*}", "\\*");
   const component = fc.array(pieces, { minLength: 1, maxLength: 4 }).map((some) => `x${some.join("")}`);
 
-  test("accepts every path that equals an allowed pattern", () => {
+  test("accepts every path that equals an allowed pattern", async () => {
     const path = fc
       .array(fc.oneof(component, fc.constant("**")), { minLength: 1 })
       .map((some) => `/${some.slice(0, 3).join("/")}`);
-    fc.assert(fc.property(path, (one) => compileAllowed([one]).covers(one) !== false));
+    await fc.assert(fc.property(path, (one) => compileAllowed([one]).covers(one) !== false));
   });
 
-  test("never accepts a component that matches a name outside allow", () => {
+  test("never accepts a component that matches a name outside allow", async () => {
     const longer = (names: readonly string[]) =>
       names.flatMap((name) => [..."abc.*"].map((char) => name + char));
     const paths = [["/x"], longer(["/x"]), longer(longer(["/x"])), longer(longer(longer(["/x"])))].flat();
-    fc.assert(
+    await fc.assert(
       fc.property(component, component, (wide, narrow) => {
         if (compileAllowed([`/${wide}`]).covers(`/${narrow}`) !== true) return;
         const [outer, inner] = [compileGlob(`/${wide}`), compileGlob(`/${narrow}`)];
@@ -429,12 +429,12 @@ suite("insideAllow()", () => {
     );
   });
 
-  test("never accepts a pattern that matches a path outside allow [slow]", () => {
+  test("never accepts a pattern that matches a path outside allow [slow]", async () => {
     const part = fc.constantFrom("a", "b", "ab", "*", "?", "a*", "*b", "**", "[ab]", "{a,b}");
     const pattern = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => `/${parts.join("/")}`);
     const name = fc.constantFrom("a", "b", "ab", "ba", "c", ".a");
     const path = fc.array(name, { minLength: 1, maxLength: 5 }).map((parts) => `/${parts.join("/")}`);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(pattern, { minLength: 1, maxLength: 2 }),
         pattern,

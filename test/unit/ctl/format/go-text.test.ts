@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { goJson } from "../../../../ctl/format/go-json.ts";
 import {
   formatBytes,
@@ -30,8 +30,8 @@ suite("Go-compatible text formats", () => {
     for (const [text, quoted] of cases) assert.equal(goQuote(Buffer.from(text)), quoted);
   });
 
-  test("goUnquote() inverts goQuote() for any bytes", () => {
-    fc.assert(
+  test("goUnquote() inverts goQuote() for any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         assert.deepEqual(goUnquote(goQuote(bytes)), Buffer.from(bytes));
       }),

@@ -103,7 +103,7 @@ async function newFileFixture(): Promise<
 
 function linesOf(content: Buffer): { readonly value: Buffer }[] {
   const lines: { readonly value: Buffer }[] = [];
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const end = content.indexOf(10, at);
     assert.notEqual(end, -1, "the last line has a newline");
     lines.push({ value: content.subarray(at, end) });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { diffEntries, isSameEntry } from "../../../../logagent/runtime/diff.ts";
 
@@ -52,7 +52,7 @@ suite("diffEntries()", () => {
     }
   });
 
-  test("turns any list into any other, touching nothing that is in both", () => {
+  test("turns any list into any other, touching nothing that is in both", async () => {
     const list = fc.uniqueArray(
       fc.record({
         path: fc.constantFrom("/a", "/b", "/c", "/d", "/e"),
@@ -61,7 +61,7 @@ suite("diffEntries()", () => {
       }),
       { selector: (one) => one.path },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(list, list, (before, after) => {
         const running = before.map((one) => entry(one.path, one));
         const desired = after.map((one) => entry(one.path, one));

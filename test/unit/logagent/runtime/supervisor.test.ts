@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import type { InputTask, TaskStatus } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
@@ -190,7 +190,7 @@ suite("Supervisor", () => {
       fc.record({ kind: fc.constant("time" as const), ms: fc.nat({ max: 2 * DRAIN_MS }) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 20 }), config, async (steps, last) => {
+      fc.property(fc.array(step, { maxLength: 20 }), config, async (steps, last) => {
         const { supervisor, clock, tasks, live } = fixture();
         for (const one of steps) {
           if (one.kind === "config")

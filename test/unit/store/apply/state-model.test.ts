@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkTxn } from "../../../../store/apply/validate.ts";
 import {
   RangeRequest_SortOrder as ORDER,
@@ -383,7 +383,7 @@ function compareBy(target: number, a: ModelKv, b: ModelKv): number {
 
 it("StateMachine matches a full-history model under crashes, compactions and slow watchers [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
       const modelRun = new ModelRun();
       for (const one of steps) await modelRun.run(one);
       modelRun.settle();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RangePermissions } from "../../../../store/auth/range-permissions.ts";
 import { type KeyRange, keyRange } from "../../../../store/mvcc/key-range.ts";
 import { Permission_Type } from "../../../../store/proto/gen/auth.ts";
@@ -19,12 +19,12 @@ function has({ start, end, single }: KeyRange, key: string): boolean {
   return single ? key === start : key >= start && (end === undefined || key < end);
 }
 
-test("RangePermissions.covers() is true if each key of the range has a permission", () => {
+test("RangePermissions.covers() is true if each key of the range has a permission", async () => {
   const permissions = fc.array(
     fc.tuple(ranges, types).map(([range, permType]) => ({ ...range, permType })),
     { maxLength: 5 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(permissions, ranges, fc.constantFrom("read", "write"), (held, requested, access) => {
       const other = access === "read" ? Permission_Type.WRITE : Permission_Type.READ;
       const allowed = held

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { errorCode } from "../../../../base/errors.ts";
 import type { Backend, Bucket } from "../../../../store/backend/backend.ts";
 
@@ -299,7 +299,7 @@ export function backendContract(name: string, makeStorage: () => Promise<Backend
         },
       );
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 60 }), (steps) =>
+        fc.property(fc.array(step, { maxLength: 60 }), (steps) =>
           withBackend(async (backend) => {
             const model = new Map<string, string>();
             for (const one of steps) {

@@ -46,7 +46,7 @@ export function repeated(count: number, make: (id: number) => Buffer): Buffer {
 /** Parses complete frames, independently of the server's parser. */
 export function framesOf(bytes: Buffer): SeenFrame[] {
   const frames: SeenFrame[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3);
     frames.push({
       type: bytes.readUInt8(at + 3),

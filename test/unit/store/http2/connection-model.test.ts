@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   ConnectionError,
   DEFAULT_WINDOW_BYTES,
@@ -43,7 +43,7 @@ test("Connection echoes every byte within its flow control windows, for any fram
     grants: sizes(30_000),
   });
   await fc.assert(
-    fc.asyncProperty(cases, async ({ streams, frames, chunks, grants }) => {
+    fc.property(cases, async ({ streams, frames, chunks, grants }) => {
       const { send } = connectionFixture({}, NO_BYTES);
       const calls = streams.map((lengths, index) => ({
         id: 2 * index + 1,
@@ -100,7 +100,7 @@ test("Connection throws only protocol errors on corrupted input [slow]", async (
     maxLength: 3,
   });
   await fc.assert(
-    fc.asyncProperty(damage, async (changes) => {
+    fc.property(damage, async (changes) => {
       const { send, connection, lines } = connectionFixture();
       const bytes = Buffer.from(good);
       for (const [at, value] of changes) bytes[at] = value;

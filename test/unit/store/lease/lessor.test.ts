@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runAtOnce } from "../../../../base/async/steps.ts";
 import { EXPIRED_RETRY_MS, LEASE_TTL_SECONDS_MAX, ReplicatedLessor } from "../../../../store/lease/lessor.ts";
 import { MemBackend, MemFile } from "../../../support/fakes/mem-backend.ts";
@@ -154,14 +154,14 @@ it("ReplicatedLessor.all() sorts by remaining TTL", () => {
   );
 });
 
-it("ReplicatedLessor expires each lease on time under random grants, renewals and revocations", () => {
+it("ReplicatedLessor expires each lease on time under random grants, renewals and revocations", async () => {
   const step = fc.record({
     id: fc.bigInt({ min: 1n, max: 6n }),
     kind: fc.constantFrom("grant", "renew", "revoke", "expire"),
     waitMs: fc.nat({ max: 4000 }),
     ttl: fc.integer({ min: 2, max: 8 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 3000, size: "medium" }), (steps) => {
       const lessor = leader();
       const deadlines = new Map<bigint, number>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KeyIndex } from "../../../../store/mvcc/key-index.ts";
 
 /** put(2) put(4) deleted(6); put(8) put(10) deleted(12); put(14) put(14.1) put(16). */
@@ -149,8 +149,8 @@ it("KeyIndex.restoredTombstone() is a deleted key that can be recreated", () => 
   assert.equal(index.at(10), undefined);
 });
 
-it("KeyIndex.compact() does not affect reads at or above its revision", () => {
-  fc.assert(
+it("KeyIndex.compact() does not affect reads at or above its revision", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ gap: fc.integer({ min: 1, max: 3 }), deletes: fc.boolean() }), { maxLength: 30 }),
       fc.array(fc.nat({ max: 95 }), { minLength: 1, maxLength: 4 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EntryId, EntryKind, Message, SnapshotMessage } from "../../../../store/raft/types.ts";
 
 /** Generates objects with a normal prototype, as the decoder does. */

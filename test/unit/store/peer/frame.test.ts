@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FieldWriter } from "../../../../store/peer/fields.ts";
 import {
   encodeFrame,
@@ -59,8 +59,8 @@ function decodeAll(
 }
 
 suite("frames", () => {
-  test("FrameDecoder decodes every frame, however the bytes are split", () => {
-    fc.assert(
+  test("FrameDecoder decodes every frame, however the bytes are split", async () => {
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 12 }),
         fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1, maxLength: 10 }),
@@ -97,8 +97,8 @@ suite("frames", () => {
     assert.deepEqual(decodeAll(chunksOf(encodeAll(frames), [1])), { frames });
   });
 
-  test("FrameDecoder decodes the complete frames of a truncated input", () => {
-    fc.assert(
+  test("FrameDecoder decodes the complete frames of a truncated input", async () => {
+    await fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 5 }), fc.nat(), (frames, cut) => {
         const bytes = encodeAll(frames);
         const length = cut % bytes.length;
@@ -112,8 +112,8 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder never returns a frame with a flipped bit [slow]", () => {
-    fc.assert(
+  test("FrameDecoder never returns a frame with a flipped bit [slow]", async () => {
+    await fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 4 }), fc.nat(), (frames, flip) => {
         const bytes = encodeAll(frames);
         bytes[(flip >> 3) % bytes.length]! ^= 1 << (flip & 7);
@@ -125,8 +125,8 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder waits for more input or throws EPEERFRAME on garbage", () => {
-    fc.assert(
+  test("FrameDecoder waits for more input or throws EPEERFRAME on garbage", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 8, maxLength: 200 }), (garbage) => {
         const { frames, error } = decodeAll([Buffer.from(garbage)]);
         assert.deepEqual(frames, []);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { suite, test } from "node:test";
 import { crc32c } from "@node-rs/crc32";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   encodeFrame,
   FRAME_HEADER_BYTES,
@@ -44,7 +44,7 @@ function frameOf(bytes: Buffer): Frame {
 }
 
 suite("handshake", () => {
-  test("decodeHello() round-trips with encodeHello() [slow]", () => {
+  test("decodeHello() round-trips with encodeHello() [slow]", async () => {
     const hello = fc.tuple(
       fc.constantFrom("messages" as const, "snapshot" as const),
       id,
@@ -52,7 +52,7 @@ suite("handshake", () => {
       id,
       fc.array(fc.webUrl(), { maxLength: 5 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(hello, ([kind, clusterId, from, to, peerUrls]) => {
         const expected: Hello = { kind, clusterId, from, to, peerUrls };
         assert.deepEqual(decodeHello(frameOf(encodeHello(expected))), expected);
@@ -69,10 +69,10 @@ suite("handshake", () => {
     });
   });
 
-  test("decodeHello() and decodeHelloResponse() throw only PeerError on corrupted input", () => {
+  test("decodeHello() and decodeHelloResponse() throw only PeerError on corrupted input", async () => {
     const hello = encodeHello(HELLO);
     const response = encodeHelloResponse({ refusal: "busy", clusterId: 1n, memberId: 2n });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.boolean(), fc.nat(), fc.array(fc.nat(), { maxLength: 4 }), (isHello, cut, flips) => {
         const body = Buffer.from((isHello ? hello : response).subarray(FRAME_HEADER_BYTES + 1));
         for (const flip of flips) body[(flip >> 3) % body.length]! ^= 1 << (flip & 7);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../../../../base/invariant.ts";
 import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { decodeMessage, encodeMessage } from "../../../../store/peer/message-codec.ts";
@@ -31,8 +31,8 @@ function decodeOrRefuse(bytes: Buffer): Message | "refused" {
 
 suite("message codec", () => {
   for (const kind of messageKinds) {
-    test(`decodeMessage() round-trips a message of kind ${kind}`, () => {
-      fc.assert(
+    test(`decodeMessage() round-trips a message of kind ${kind}`, async () => {
+      await fc.assert(
         fc.property(messageOf(kind), (message) => {
           assert.deepEqual(decodeMessage(encode(message)), message);
         }),
@@ -49,8 +49,8 @@ suite("message codec", () => {
     assert.equal(message.kind === "append" && message.entries[0]?.data.buffer, bytes.buffer);
   });
 
-  test("decodeMessage() rejects a message truncated at any length", () => {
-    fc.assert(
+  test("decodeMessage() rejects a message truncated at any length", async () => {
+    await fc.assert(
       fc.property(anyMessage, (message) => {
         const bytes = encode(message);
         // A proposal's data has no length prefix, so only the framing detects its truncation.
@@ -64,8 +64,8 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() rejects trailing bytes", () => {
-    fc.assert(
+  test("decodeMessage() rejects trailing bytes", async () => {
+    await fc.assert(
       fc.property(
         anyMessage.filter(({ kind }) => kind !== "propose"),
         fc.uint8Array({ minLength: 1, maxLength: 20 }),
@@ -77,8 +77,8 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() rejects a message with flipped bits, or decodes it losslessly [slow]", () => {
-    fc.assert(
+  test("decodeMessage() rejects a message with flipped bits, or decodes it losslessly [slow]", async () => {
+    await fc.assert(
       fc.property(anyMessage, fc.array(fc.nat(), { minLength: 1, maxLength: 8 }), (message, flips) => {
         const bytes = encode(message);
         for (const flip of flips) bytes[(flip >> 3) % bytes.length]! ^= 1 << (flip & 7);
@@ -89,8 +89,8 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() rejects garbage, or decodes it losslessly", () => {
-    fc.assert(
+  test("decodeMessage() rejects garbage, or decodes it losslessly", async () => {
+    await fc.assert(
       fc.property(fc.nat(20), fc.uint8Array({ maxLength: 400 }), (kind, garbage) => {
         const bytes = Buffer.concat([Buffer.of(kind), garbage]);
         const decoded = decodeOrRefuse(bytes);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../../../../base/invariant.ts";
 import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { FRAME_HEADER_BYTES, FRAME_TYPE, type Frame, FrameDecoder } from "../../../../store/peer/frame.ts";
@@ -76,8 +76,8 @@ suite("MessageParts", () => {
     for (const frame of frames.slice(0, -1)) assert.equal(frame.buffer.byteLength, frame.length);
   });
 
-  test("encodedBytes() is the length that encodeMessage() writes", () => {
-    fc.assert(
+  test("encodedBytes() is the length that encodeMessage() writes", async () => {
+    await fc.assert(
       fc.property(entryMessage, (message) => {
         assert.equal(encodedBytes(message), encode(message).length);
       }),
@@ -93,10 +93,10 @@ suite("MessageParts", () => {
 });
 
 suite("MessageAssembler", () => {
-  test("add() reassembles every message, for any part and chunk sizes [slow]", () => {
+  test("add() reassembles every message, for any part and chunk sizes [slow]", async () => {
     const lengths = fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1, maxLength: 10 });
     const partBytes = fc.integer({ min: PART_BYTES, max: 2_000 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(entryMessage, partBytes), { minLength: 1, maxLength: 5 }),
         lengths,
@@ -156,13 +156,13 @@ suite("MessageAssembler", () => {
     });
   }
 
-  test("add() throws only PeerError on garbage, and never buffers more than messageBytesMax [slow]", () => {
+  test("add() throws only PeerError on garbage, and never buffers more than messageBytesMax [slow]", async () => {
     const numbers = fc.oneof(fc.nat(200), fc.maxSafeNat());
     const garbage = fc.oneof(
       fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
       fc.record({ total: numbers, at: fc.oneof(fc.constant(0), numbers), bytes: fc.nat(60) }).map(part),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(garbage, { maxLength: 30 }), (bodies) => {
         const assembler = new MessageAssembler({ messageBytesMax: 150 });
         for (const body of bodies) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FieldWriter } from "../../../../store/peer/fields.ts";
 import { encodeFrame, FRAME_TYPE } from "../../../../store/peer/frame.ts";
 import { encodeMessage } from "../../../../store/peer/message-codec.ts";
@@ -20,12 +20,11 @@ suite("TcpTransport", () => {
     const [one, two] = await pair();
     await using _one = one;
     await using _two = two;
-    const messages = fc
-      .sample(
-        anyMessage.filter(({ kind }) => kind !== "snapshot"),
-        { numRuns: 500 },
-      )
-      .map((message) => ({ ...message, from: 1n, to: 2n }));
+    const samples = await fc.sample(
+      anyMessage.filter(({ kind }) => kind !== "snapshot"),
+      { numRuns: 500 },
+    );
+    const messages = samples.map((message) => ({ ...message, from: 1n, to: 2n }));
     const responses = messages.map((message) => ({ ...message, from: 2n, to: 1n }));
     for (let at = 0; at < messages.length; at += 7) {
       one.transport.send(messages.slice(at, at + 7));
@@ -380,7 +379,7 @@ suite("TcpTransport and peers that misbehave", () => {
     );
     const input = fc.tuple(fc.array(anyMessage, { minLength: 1, maxLength: 4 }), fc.nat(), fc.boolean());
     await fc.assert(
-      fc.asyncProperty(input, async ([messages, flip, isCut]) => {
+      fc.property(input, async ([messages, flip, isCut]) => {
         two.received.length = 0;
         const target = new FieldWriter();
         const sent: Message[] = messages.map((message) => ({ ...message, from: 3n, to: 2n }));

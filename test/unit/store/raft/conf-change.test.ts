@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type ConfChange,
   type ConfChangeTransition,
@@ -51,7 +51,7 @@ suite("ConfChange", () => {
     assert.equal(leavesJoint(read), true);
   });
 
-  test("decodeConfChange() round-trips with encodeConfChange(), at any buffer offset", () => {
+  test("decodeConfChange() round-trips with encodeConfChange(), at any buffer offset", async () => {
     const someChange = fc
       .tuple(
         fc.constantFrom<ConfChangeTransition>("auto", "jointImplicit", "jointExplicit"),
@@ -66,7 +66,7 @@ suite("ConfChange", () => {
         fc.uint8Array({ maxLength: 40 }),
       )
       .map(([transition, changes, context]): ConfChange => ({ transition, changes, context }));
-    fc.assert(
+    await fc.assert(
       fc.property(someChange, fc.nat(9), (written, offset) => {
         const encoded = encodeConfChange(written);
         const buffer = new Uint8Array(offset + encoded.length + 3).fill(0xee);
@@ -89,8 +89,8 @@ suite("ConfChange", () => {
     refuses("01 00 0100 04 0100000000000000", /: kind 4, expected at most 3$/);
   });
 
-  test("decodeConfChange() throws only ECONFCHANGE on arbitrary bytes", () => {
-    fc.assert(
+  test("decodeConfChange() throws only ECONFCHANGE on arbitrary bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.boolean(), (data, isVersion1) => {
         if (isVersion1 && data.length > 0) data[0] = 1;
         try {

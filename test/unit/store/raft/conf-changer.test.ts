@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SingleChange } from "../../../../store/raft/conf-change.ts";
 import { enterJoint, leaveJoint, restoreConfig, simpleChange } from "../../../../store/raft/conf-changer.ts";
 import { emptyTrackerState, ProgressTracker, type TrackerState } from "../../../../store/raft/tracker.ts";
@@ -114,8 +114,8 @@ suite("configuration changes", () => {
       assert.throws(broken, refusal(message));
   });
 
-  test("enterJoint() and leaveJoint() give the same result as simple changes [slow]", () => {
-    fc.assert(
+  test("enterJoint() and leaveJoint() give the same result as simple changes [slow]", async () => {
+    await fc.assert(
       fc.property(someSetup, someChanges, (setup, changes) => {
         const start = oneByOne(made("v1"), setup);
         const joint = enterJoint(baseOf(start), { autoLeave: false }, changes);
@@ -130,8 +130,8 @@ suite("configuration changes", () => {
     );
   });
 
-  test("any quorum before a change intersects any quorum after it", () => {
-    fc.assert(
+  test("any quorum before a change intersects any quorum after it", async () => {
+    await fc.assert(
       fc.property(someSetup, someChanges, (setup, changes) => {
         const start = oneByOne(made("v1"), setup);
         const joint = enterJoint(baseOf(start), { autoLeave: false }, changes);
@@ -143,7 +143,7 @@ suite("configuration changes", () => {
     );
   });
 
-  test("restoreConfig() round-trips a ConfState", () => {
+  test("restoreConfig() round-trips a ConfState", async () => {
     const restored = (confState: ConfState) =>
       new ProgressTracker(restoreConfig(confState, FRESH)).confState();
     for (const confState of [
@@ -159,7 +159,7 @@ suite("configuration changes", () => {
       },
     ])
       assert.deepEqual(restored(confState), confState);
-    fc.assert(
+    await fc.assert(
       fc.property(someConfState, (confState) => assert.deepEqual(restored(confState), confState)),
       { numRuns: 1000 },
     );

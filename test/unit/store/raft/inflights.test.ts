@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Inflights } from "../../../../store/raft/inflights.ts";
 
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
@@ -65,7 +65,7 @@ suite("Inflights", () => {
     assert.throws(() => new Inflights({ messages: 1, bytes: 0 }), /the inflight limits are positive/);
   });
 
-  test("add(), freeTo() and reset() in any order match a list model", () => {
+  test("add(), freeTo() and reset() in any order match a list model", async () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ add: fc.nat(40), gap: fc.integer({ min: 1, max: 3 }) }) },
       { weight: 3, arbitrary: fc.record({ free: fc.nat(12) }) },
@@ -75,7 +75,7 @@ suite("Inflights", () => {
       messages: fc.integer({ min: 1, max: 6 }),
       bytes: fc.oneof(fc.constant(NO_LIMIT), fc.integer({ min: 1, max: 90 })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(limits, fc.array(step, { maxLength: 60 }), ({ messages, bytes }, steps) => {
         const inflights = new Inflights({ messages, bytes });
         let list: { index: number; bytes: number }[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { committedIndex, type JointVoters, majority, voteResult } from "../../../../store/raft/quorum.ts";
 
 const RUNS = { numRuns: 1000 };
@@ -50,8 +50,8 @@ suite("quorum", () => {
     assert.equal(committedIndex(joint([], [1n]), of([4])), 4);
   });
 
-  test("committedIndex() matches a brute-force search for the highest index with a quorum", () => {
-    fc.assert(
+  test("committedIndex() matches a brute-force search for the highest index with a quorum", async () => {
+    await fc.assert(
       fc.property(someVoters, someAcked, (voters, acked) => {
         fc.pre(all(voters).length > 0);
         const ackedOf = of(acked);
@@ -80,8 +80,8 @@ suite("quorum", () => {
     assert.equal(result(4, [true, true, false, false]), "lost");
   });
 
-  test("voteResult() matches the best and worst outcomes of the outstanding votes", () => {
-    fc.assert(
+  test("voteResult() matches the best and worst outcomes of the outstanding votes", async () => {
+    await fc.assert(
       fc.property(someVoters, someVotes, (voters, votes) => {
         const voteOf = of(votes);
         const granted = all(voters).filter((id) => voteOf(id) === true);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type DiskStart, RaftNetwork, type RaftNetworkOptions } from "../../../support/raft/network.ts";
 
 const PLAIN = { preVote: false, checkQuorum: false };
@@ -51,7 +51,7 @@ suite("Raft: log convergence", () => {
     });
   }
 
-  test("any two logs converge with at most one rejection per term, plus one", () => {
+  test("any two logs converge with at most one rejection per term, plus one", async () => {
     const terms = fc
       .array(fc.tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 1, max: 6 })), { maxLength: 6 })
       .map((steps) => {
@@ -61,7 +61,7 @@ suite("Raft: log convergence", () => {
           return runs([term, count]);
         });
       });
-    fc.assert(
+    await fc.assert(
       fc.property(terms, terms, (mine, theirs) => {
         // Keep Log Matching: a term has one leader, so after the fork the logs share no term.
         const shared = mine.findIndex((term, i) => term !== theirs[i]);
@@ -117,9 +117,9 @@ suite("Raft: log convergence", () => {
     assert.deepEqual(network.member(2n).disk.state, ["a", "b", "c"]);
   });
 
-  test("reordered and duplicated messages lead to the same log", () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.nat(99)), (rolls) => {
+  test("reordered and duplicated messages lead to the same log", async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.nat(99), { minLength: Number.POSITIVE_INFINITY }), (rolls) => {
         const network = new RaftNetwork({ voters: [1n, 2n, 3n], policy: PLAIN });
         network.elect(1n);
         network.actionFor = () => "hold";

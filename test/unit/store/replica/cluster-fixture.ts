@@ -111,7 +111,7 @@ export class ClusterFixture implements AsyncDisposable {
 
   /** Advances simulated time. */
   async run(ms: number): Promise<void> {
-    for (const endMs = this.clock.monotonicMs() + ms; this.clock.monotonicMs() < endMs; ) await this.#step();
+    for (const endMs = this.clock.monotonicMs() + ms; this.clock.monotonicMs() < endMs;) await this.#step();
   }
 
   /** Advances time until the condition holds, and returns the elapsed time. Fails after `withinMs`. */

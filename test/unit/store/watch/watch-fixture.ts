@@ -7,8 +7,7 @@ import { MemBackend } from "../../../support/fakes/mem-backend.ts";
 
 /** A put, or the deletion of a key or range. Strings are latin1. */
 export type Write =
-  | { readonly put: string; readonly value: string }
-  | { readonly delete: string; readonly end?: string };
+  { readonly put: string; readonly value: string } | { readonly delete: string; readonly end?: string };
 
 /** A watch hub on a real in-memory MVCC store. */
 export class WatchFixture {

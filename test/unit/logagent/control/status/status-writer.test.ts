@@ -382,7 +382,7 @@ suite("StatusWriter", () => {
     withWriter(async ({ store, clock, view }) => {
       await clock.advance(60_000);
       view.bytes += 1;
-      for (const puts = store.puts; store.puts === puts; ) await clock.advance(100);
+      for (const puts = store.puts; store.puts === puts;) await clock.advance(100);
       view.flags = true;
       await clock.advance(5_000);
       assert.deepEqual(store.status().flags, ["checkpoints-not-written"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AckedRanges } from "../../../../../logagent/inputs/shared/acked-ranges.ts";
 
 suite("AckedRanges", () => {
@@ -19,12 +19,12 @@ suite("AckedRanges", () => {
     assert.throws(() => new AckedRanges(0).add(2, 1), /acknowledged range \[2, 1\) is not reversed/);
   });
 
-  test("add() gives the same result in any order, and with duplicates", () => {
+  test("add() gives the same result in any order, and with duplicates", async () => {
     const size = 60;
     const range = fc
       .tuple(fc.nat(size), fc.nat(size))
       .map(([a, b]) => [Math.min(a, b), Math.max(a, b)] as const);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(range, { maxLength: 30 }), (added) => {
         const ranges = new AckedRanges(0);
         const bytes = new Array<boolean>(size + 1).fill(false);

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hasOffset } from "../../../../../base/byte-ranges.ts";
 import { BacklogBound } from "../../../../../logagent/pipeline/rules/backlog-bound.ts";
 import { fairShares, RateLimit } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
@@ -44,12 +44,12 @@ suite("fairShares()", () => {
     );
   });
 
-  test("never gives more than the allowance, and gives the first readers at least a line", () => {
+  test("never gives more than the allowance, and gives the first readers at least a line", async () => {
     const amount = fc.record({
       bytes: fc.integer({ min: 256, max: 1e6 }),
       lines: fc.integer({ min: 1, max: 1000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(amount, fc.array(fc.nat(1e6), { minLength: 1 }), (allowance, needs) => {
         const shares = fairShares(allowance, needs.map(needOf));
         assert.ok(shares.length > 0 && shares.every(({ bytes, lines }) => bytes >= 1 && lines >= 1));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { JournalEntry } from "../../../../../conf/collect/inputs/journal.ts";
 import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import type { JournalProgress } from "../../../../../logagent/inputs/journal/checkpointer.ts";
@@ -42,14 +42,14 @@ function read(journal: readonly Written[], { position = START.position, ...rest 
   }));
 }
 
-test("JournalProcessor resumes from any mark with the same multiline records, and never mixes streams", () => {
+test("JournalProcessor resumes from any mark with the same multiline records, and never mixes streams", async () => {
   const written = fc.record({
     stream: fc.constantFrom("a", "b", "c"),
     indent: fc.constantFrom("", " ", " "),
     lineBreak: fc.constantFrom("", "", "", "", "line-max"),
     endsChunk: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(written, { minLength: 15, maxLength: 30 }), (journal) => {
       const records = read(journal, START);
       const texts = records.map(({ text }) => text);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import kafkajs from "kafkajs";
 import { partitionRuns } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
@@ -27,7 +27,7 @@ const linesOf = ({ bytes, starts, ends, count, base, parts = [], positions = sta
     part: parts.find(({ record }) => record === i)?.part,
   }));
 
-test("partitionRuns() returns each line once, with its key, and accounts for each byte once", () => {
+test("partitionRuns() returns each line once, with its key, and accounts for each byte once", async () => {
   const property = fc.property(
     fc.array(line, { minLength: 1, maxLength: 12 }),
     fc.boolean(),
@@ -68,7 +68,7 @@ test("partitionRuns() returns each line once, with its key, and accounts for eac
       assert.equal(end, spans.to);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("partitionRuns() returns the spans unchanged if they have one key or none", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findRows, type RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
 import { runtimeTimeEnd, timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
 import { Text } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
@@ -111,7 +111,7 @@ suite("findRows() reads Docker's json-file", () => {
 });
 
 suite("row-time", () => {
-  test("timeMs() agrees with Date.parse()", () => {
+  test("timeMs() agrees with Date.parse()", async () => {
     const time = fc.record({
       ms: fc.integer({ min: -2_000_000_000_000, max: 253_402_300_799_000 }),
       digits: fc.integer({ min: 0, max: 9 }),
@@ -124,7 +124,7 @@ suite("row-time", () => {
       assert.equal(timeEnd(bytes, 1), 1 + text.length);
       assert.equal(timeMs(bytes, 1), Date.parse(text));
     });
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 
   test("runtimeTimeEnd() agrees with timeEnd(), whichever byte is changed or missing", () => {
@@ -143,7 +143,7 @@ suite("row-time", () => {
 });
 
 suite("escapes", () => {
-  test("writeUnescaped() agrees with JSON.parse(), and never expands its input [slow]", () => {
+  test("writeUnescaped() agrees with JSON.parse(), and never expands its input [slow]", async () => {
     const text = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: "grapheme" }));
     const property = fc.property(text, fc.boolean(), (value, isAscii) => {
       const quoted = JSON.stringify(value);
@@ -157,6 +157,6 @@ suite("escapes", () => {
       const written = writeUnescaped(target, 0, bytes, 1, end);
       assert.equal(target.toString("utf8", 0, written), Buffer.from(value).toString());
     });
-    fc.assert(property, { numRuns: 2000 });
+    await fc.assert(property, { numRuns: 2000 });
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Limits, type LogReading, type LogRecord, logRules, readWhole } from "./log-fixture.ts";
 import { type ProgramWrite, type Runtime, runtimeLog } from "./runtime-log.ts";
 
@@ -67,7 +67,7 @@ function textOf(records: readonly LogRecord[], stream: string): string[] {
 }
 
 suite("readLog() with arbitrary program output", () => {
-  test("returns the lines of each stream, for any runtime, row size and read pattern [slow]", () => {
+  test("returns the lines of each stream, for any runtime, row size and read pattern [slow]", async () => {
     const property = fc.property(
       writes(10),
       runtime,
@@ -91,10 +91,10 @@ suite("readLog() with arbitrary program output", () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 
-  test("returns the same records however the reads are split, with a restart after each [slow]", () => {
+  test("returns the same records however the reads are split, with a restart after each [slow]", async () => {
     const limits: fc.Arbitrary<Limits> = fc.record({
       lineBytesMax: fc.integer({ min: 8, max: 60 }),
       rowBytesMax: fc.integer({ min: 60, max: 300 }),
@@ -122,10 +122,10 @@ suite("readLog() with arbitrary program output", () => {
         assert.deepEqual(readWhole(log, rules, { ...reads, sizes }), readWhole(log, rules));
       },
     );
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 
-  test("splits a long line at character boundaries into parts within the limit [slow]", () => {
+  test("splits a long line at character boundaries into parts within the limit [slow]", async () => {
     const property = fc.property(
       writes(10),
       fc.integer({ min: 4, max: 40 }),
@@ -154,6 +154,6 @@ suite("readLog() with arbitrary program output", () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 });

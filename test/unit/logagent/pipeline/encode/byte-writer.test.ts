@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter, Text } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
 
 function written(write: (out: ByteWriter) => void): Buffer {
@@ -9,12 +9,12 @@ function written(write: (out: ByteWriter) => void): Buffer {
   return out.written;
 }
 
-test("ByteWriter.escape() writes what JSON.stringify does after decoding, and copy() the same bytes", () => {
+test("ByteWriter.escape() writes what JSON.stringify does after decoding, and copy() the same bytes", async () => {
   const byte = fc.oneof(
     fc.constantFrom(0x61, 0x22, 0x5c, 0x7f, 0x80, 0xa0, 0xe0, 0xed, 0xf0, 0xf4),
     fc.nat(255),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(byte, { maxLength: 300, size: "max" }),
       fc.nat(3),
@@ -40,8 +40,8 @@ test("ByteWriter.escape() writes what JSON.stringify does after decoding, and co
   );
 });
 
-test("ByteWriter.integer() writes every safe integer, with padding", () => {
-  fc.assert(
+test("ByteWriter.integer() writes every safe integer, with padding", async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(fc.maxSafeNat(), fc.nat(), fc.constantFrom(0, 1e9 - 1, 1e9, 1e15)),
       fc.nat(12),

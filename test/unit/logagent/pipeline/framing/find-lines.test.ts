@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { findLines, NEWLINE_BYTES_MAX } from "../../../../../logagent/pipeline/framing/find-lines.ts";
 
 /** Calls findLines() as the reader does: with a buffer of `capacity` bytes, resuming where the last call ended. */
@@ -80,7 +80,7 @@ suite("findLines()", () => {
     assert.deepEqual(frame("abcd\rx", { max: 4 }).lines, ["abcd"]);
   });
 
-  test("finds the same lines for any buffer size", () => {
+  test("finds the same lines for any buffer size", async () => {
     const piece = fc.constantFrom("a", "bc", "\n", "\r\n", "\r", "\0", "\n\n", "defghijk");
     const property = fc.property(
       fc.array(piece, { maxLength: 40 }),
@@ -101,6 +101,6 @@ suite("findLines()", () => {
         if (final) assert.equal(whole.to, text.length);
       },
     );
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TENTATIVE_LINES_MAX } from "../../../../../logagent/pipeline/framing/multiline.ts";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
@@ -62,7 +62,7 @@ suite("groupLines() with tentative lines", () => {
     }
   });
 
-  test("finds the same records when restarted at any record [slow]", () => {
+  test("finds the same records when restarted at any record [slow]", async () => {
     const line = fc.constantFrom(
       ...["10:00:01 ERROR failed", "10:00:02 INFO next", "text", "  text", "", '{"a":1}', FRAME, "{", "}"],
       ...[
@@ -129,6 +129,6 @@ suite("groupLines() with tentative lines", () => {
         );
       },
     );
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "../rules/pipeline-fixture.ts";
 import type { LoggedTrace } from "./logged-traces.ts";
@@ -30,7 +30,7 @@ const OTHERS = [
 const SELF_STARTING_PRESETS = ["go"];
 
 /** Checks that each trace and each surrounding line becomes one record, wherever the reads are split. */
-export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[]): void {
+export async function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[]): Promise<void> {
   assert.ok(all.length > 3);
   const part = fc.record({ before: ordinaryLines(preset), trace: fc.constantFrom(...all) });
   const parts = fc.array(part, { minLength: 1, maxLength: 8 });
@@ -48,7 +48,7 @@ export function assertTracesAreJoined(preset: string, all: readonly LoggedTrace[
     assert.deepEqual(values(ship(rules, file, reading)), records);
   };
   for (const trace of all) holds([{ before: [], trace }], []);
-  fc.assert(fc.property(parts, sizes, holds), { numRuns: 100 });
+  await fc.assert(fc.property(parts, sizes, holds), { numRuns: 100 });
 }
 
 /** Ordinary lines to put between two traces. */

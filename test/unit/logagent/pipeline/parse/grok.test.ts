@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { grokExpression } from "../../../../../conf/collect/parse/expressions.ts";
 import { parsed } from "./parse-fixture.ts";
 
@@ -96,12 +96,12 @@ suite("grok's built-in patterns match as in Logstash", () => {
       assert.partialDeepStrictEqual(parsed({ grok: `%{${name}}` }, line), fields);
     });
 
-  test("NUMBER matches as an atomic group that no number precedes [slow]", () => {
+  test("NUMBER matches as an atomic group that no number precedes [slow]", async () => {
     // RegExp never backtracks into a lookahead, so one with a backreference is an atomic group.
     const number = raw`(?<![\d.+-])(?=(?<v>[+-]?(?:\d*\.\d+|\d+)))\k<v>`;
     const around = fc.constantFrom("", ".*", ".*?", ".", raw`\d`, raw`\.\d`, "x", "$");
     const line = fc.string({ unit: fc.constantFrom(..."112..-+x"), minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(around, around, line, (before, after, text) => {
         const { v } = parsed({ grok: `${before}%{NUMBER:v}${after}` }, text);
         assert.equal(v, new RegExp(before + number + after).exec(text)?.groups?.v);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { entryOf, ship } from "../rules/pipeline-fixture.ts";
@@ -65,12 +65,12 @@ suite("the json parser", () => {
     });
   });
 
-  test("gives the same values as JSON.parse, whether or not it opens nested objects [slow]", () => {
+  test("gives the same values as JSON.parse, whether or not it opens nested objects [slow]", async () => {
     const object = fc.dictionary(
       fc.constantFrom("a", "b", "é", 'q"'),
       fc.jsonValue({ maxDepth: 4, stringUnit: "binary" }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(object, fc.constantFrom(undefined, 1), (value, indent) => {
         const line = JSON.stringify(value, undefined, indent).replaceAll("\n", "\t");
         for (const more of [{}, { excludeWhen: [{ "a.no.such": 1 }] }])
@@ -79,14 +79,14 @@ suite("the json parser", () => {
     );
   });
 
-  test("rejects exactly the damaged lines that JSON.parse rejects [slow]", () => {
+  test("rejects exactly the damaged lines that JSON.parse rejects [slow]", async () => {
     const valid = '{"a":[1,-2.5e3,true,null,{"b":"\\u00e9\\"x"}], "c" : {"d":false}}';
     const edit = fc.tuple(
       fc.nat(valid.length),
       fc.nat(2),
       fc.constantFrom("", ...'"\\,:{}[]0.e-ut \t\u0001'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(edit, ([at, removed, inserted]) => {
         const line = valid.slice(0, at) + inserted + valid.slice(at + removed);
         const record = parsed(JSON_LINES, line);

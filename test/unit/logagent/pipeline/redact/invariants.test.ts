@@ -2,7 +2,7 @@
 // into a line, and decodes the output with JSON.parse and regular expressions.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
 import { FINAL_FLUSH, NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { MessageRules } from "../../../../../logagent/pipeline/messages/message-rules.ts";
@@ -233,7 +233,7 @@ function decoded(texts: readonly string[]): string {
 
 const rulesOf = ({ secrets }: Scenario) => secrets.map(({ rule }) => rule);
 
-test("a secret that a rule matches is in no record and no key [slow]", () => {
+test("a secret that a rule matches is in no record and no key [slow]", async () => {
   const property = fc.property(scenario, fc.boolean(), (given, areOthersFirst) => {
     const rules = areOthersFirst
       ? [...given.others, ...rulesOf(given)]
@@ -241,10 +241,10 @@ test("a secret that a rule matches is in no record and no key [slow]", () => {
     const output = decoded(shipped(given, rules));
     for (const { core } of given.secrets) assert.doesNotMatch(output, core, `${lineOf(given)}\n${output}`);
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });
 
-test("another rule never ships what was removed without it [slow]", () => {
+test("another rule never ships what was removed without it [slow]", async () => {
   const property = fc.property(scenario, fc.nat(), (given, nth) => {
     const all = [...given.others, ...rulesOf(given)];
     const [before, after] = [all.toSpliced(nth % all.length, 1), all].map((rules) =>
@@ -254,10 +254,10 @@ test("another rule never ships what was removed without it [slow]", () => {
       if (!word.test(`${before}`))
         assert.doesNotMatch(`${after}`, word, `${lineOf(given)}\n${before}\n${after}`);
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });
 
-test("the secrets' rules keep a whole record parsed, valid and otherwise unchanged [slow]", () => {
+test("the secrets' rules keep a whole record parsed, valid and otherwise unchanged [slow]", async () => {
   const property = fc.property(scenario, (random) => {
     const given = { ...random, cut: undefined };
     const [plain, masked] = [[], rulesOf(given)].map((rules) => shipped(given, rules));
@@ -266,10 +266,10 @@ test("the secrets' rules keep a whole record parsed, valid and otherwise unchang
     for (const word of [/ðððð/, /okk*/, /parseError/, /info/])
       assert.equal(word.exec(decoded(masked ?? []))?.[0], word.exec(decoded(plain ?? []))?.[0]);
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });
 
-test("keepFields ships no other text of a line that is parsed [slow]", () => {
+test("keepFields ships no other text of a line that is parsed [slow]", async () => {
   const property = fc.property(scenario, (random) => {
     const given = {
       ...random,
@@ -279,5 +279,5 @@ test("keepFields ships no other text of a line that is parsed [slow]", () => {
     } as Scenario;
     assert.doesNotMatch(decoded(shipped(given, given.others)), /ð/);
   });
-  fc.assert(property, { numRuns: numRuns / 3 });
+  await fc.assert(property, { numRuns: numRuns / 3 });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, ship, values } from "./pipeline-fixture.ts";
 
@@ -15,7 +15,7 @@ const JAVA = { preset: "java" };
 const LINE = `${red("2026-03-04 10:04:06,123")} ${red("ERROR")} [a.Till] (main) stuck`;
 
 suite("color codes", () => {
-  test("a line has the same fields and masks wherever its codes are", () => {
+  test("a line has the same fields and masks wherever its codes are", async () => {
     const redact = [{ fields: ["user.pin", "password"] }, { pattern: "tok-\\d+" }];
     const json = String.raw`{"user":{"pin":77},"a":"x\ntok-12","b":"{\"password\":\"s\"}"}`;
     const cases = [
@@ -39,7 +39,7 @@ suite("color codes", () => {
         assert.deepEqual(shipped({ parse, redact }, colored), shipped({ parse, redact }, line));
       },
     );
-    fc.assert(property, { numRuns: 50 });
+    await fc.assert(property, { numRuns: 50 });
   });
 
   test("the line and a colored message keep their codes, and a pattern can match them", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
@@ -95,16 +95,16 @@ const sizesIn = (reads: Reading, size: number): Reading => ({
 suite("LinePipeline, for any file and entry", () => {
   const overBudget = { budget: { ...UNLIMITED, isOver: true } };
 
-  test("finds the same records if its time slice ends after each record [slow]", () => {
+  test("finds the same records if its time slice ends after each record [slow]", async () => {
     const property = fc.property(mayBeMarked, entry, fc.boolean(), (content, rules, isFinal) => {
       const bytes = encode(content, rules);
       const flush = isFinal ? { flush: FINAL_FLUSH } : {};
       assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
     });
-    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
+    await fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
-  test("finds the same records in a container's log if its time slice ends after each record [slow]", () => {
+  test("finds the same records in a container's log if its time slice ends after each record [slow]", async () => {
     const write = fc.record({
       stream: fc.constantFrom("stdout", "stderr"),
       text: file,
@@ -122,10 +122,10 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
       },
     );
-    fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
+    await fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
   });
 
-  test("finds the same records however the reads are split [slow]", () => {
+  test("finds the same records however the reads are split [slow]", async () => {
     const property = fc.property(
       mayBeMarked,
       entry,
@@ -139,10 +139,10 @@ suite("LinePipeline, for any file and entry", () => {
         if (isFinal) assert.equal(whole.to, bytes.length);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
+    await fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
-  test("finds the same records when restarted at any record [slow]", () => {
+  test("finds the same records when restarted at any record [slow]", async () => {
     const property = fc.property(mayBeMarked, entry, fc.nat(), (content, rules, nth) => {
       const bytes = encode(content, rules);
       const whole = ship({ ...rules, longLines: "cut" }, bytes, { flush: FINAL_FLUSH });
@@ -158,10 +158,10 @@ suite("LinePipeline, for any file and entry", () => {
       });
       assert.deepEqual(again.records.map(bare), whole.records.slice(whole.records.indexOf(record)).map(bare));
     });
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   });
 
-  test("omits only newlines, and counts the records that rules drop [slow]", () => {
+  test("omits only newlines, and counts the records that rules drop [slow]", async () => {
     const property = fc.property(file, entry, reading, (content, rules, reads) => {
       const plain: Entry = { ...rules, format: "raw", redact: [], encoding: "utf-8", longLines: "cut" };
       const all = ship({ ...plain, include: [], exclude: [] }, content, {
@@ -181,10 +181,10 @@ suite("LinePipeline, for any file and entry", () => {
       assert.equal(some.records.length + some.dropped, all.records.length);
       assert.equal(some.to, all.to);
     });
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   });
 
-  test("splits a line into parts within the limit that concatenate to it, and marks the last one", () => {
+  test("splits a line into parts within the limit that concatenate to it, and marks the last one", async () => {
     const property = fc.property(file, fc.integer({ min: 8, max: 40 }), reading, (content, max, reads) => {
       const rules = smallEntry({}, { maxLineBytes: max });
       const { records, cuts } = ship(rules, content, {
@@ -208,10 +208,10 @@ suite("LinePipeline, for any file and entry", () => {
       assert.deepEqual(lines, expected);
       assert.equal(cuts, records.filter(({ part }) => part !== undefined && !part.includes("/")).length);
     });
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   });
 
-  test("truncates a line to the limit, and counts the omitted bytes including the newline", () => {
+  test("truncates a line to the limit, and counts the omitted bytes including the newline", async () => {
     const property = fc.property(file, fc.integer({ min: 24, max: 40 }), reading, (content, max, reads) => {
       const rules = smallEntry({ longLines: "truncate" }, { maxLineBytes: max });
       const shipped = ship(rules, content, { ...sizesIn(reads, content.length), flush: FINAL_FLUSH });
@@ -238,10 +238,10 @@ suite("LinePipeline, for any file and entry", () => {
       assert.equal(shipped.truncatedBytes, leftOut);
       assert.equal(shipped.to, content.length);
     });
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   });
 
-  test("decodes line by line with the same result as decoding the whole file [slow]", () => {
+  test("decodes line by line with the same result as decoding the whole file [slow]", async () => {
     const chars = fc.constantFrom("a", "é", "ÿ", "\n", "\r\n", "\r", " ", "x\n", "~");
     const wide = fc.constantFrom("漢", "字", "ア", "ｱ", "€", "😀", "Ċ", "ਊ", "\n", "a", "\r\n");
     const cases: fc.Arbitrary<[encoding: string, bytes: Buffer]> = fc.oneof(
@@ -276,7 +276,7 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(lines, expected);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
+    await fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 });
 
@@ -303,7 +303,7 @@ suite("LinePipeline, multiline", () => {
   };
   const patterns = { start: "^START", continuation: "^\\s", end: "END$" };
 
-  test("groups lines as a reference implementation does", () => {
+  test("groups lines as a reference implementation does", async () => {
     const line = fc.constantFrom("START a", "  b", "\tc", "END", "d END", "", "e");
     const property = fc.property(
       fc.constantFrom("start", "continuation", "end"),
@@ -322,7 +322,7 @@ suite("LinePipeline, multiline", () => {
         assert.deepEqual(values(shipped), expected);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
+    await fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
   });
 
   function group(
@@ -338,7 +338,7 @@ suite("LinePipeline, multiline", () => {
     return groups;
   }
 
-  test("splits a group at its line and byte limits into marked parts", () => {
+  test("splits a group at its line and byte limits into marked parts", async () => {
     const property = fc.property(
       fc.array(fc.constantFrom("START", " a", " bcd", " efghijk"), { maxLength: 30 }),
       fc.integer({ min: 2, max: 4 }),
@@ -359,6 +359,6 @@ suite("LinePipeline, multiline", () => {
         assert.equal(records.map(({ value }) => `${value}\n`).join(""), content.toString());
       },
     );
-    fc.assert(property, { numRuns: 1500 });
+    await fc.assert(property, { numRuns: 1500 });
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { flushDue, timeoutsOfFile } from "../../../../../logagent/pipeline/rules/flush-timeouts.ts";
 import { isIgnoredByAge } from "../../../../../logagent/pipeline/rules/ignore-older.ts";
 import { RateLimit, TokenBucket } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
@@ -24,9 +24,9 @@ suite("TokenBucket", () => {
     assert.deepEqual(bucket.allowance(2250), { tokens: 2, waitMs: 0 });
   });
 
-  test("holds its rate for any call pattern, even if the clock stalls or goes back", () => {
+  test("holds its rate for any call pattern, even if the clock stalls or goes back", async () => {
     const steps = fc.array(fc.tuple(fc.integer({ min: -50, max: 2000 }), fc.nat(40)), { maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 50 }), steps, (perSecond, all) => {
         const bucket = new TokenBucket(perSecond);
         let nowMs = 0;
@@ -48,8 +48,8 @@ suite("TokenBucket", () => {
     );
   });
 
-  test("reports a wait that is long enough but not excessive", () => {
-    fc.assert(
+  test("reports a wait that is long enough but not excessive", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 10_000_000 }), fc.nat(100_000_000), (perSecond, debt) => {
         const bucket = new TokenBucket(perSecond);
         bucket.take(debt, 0);

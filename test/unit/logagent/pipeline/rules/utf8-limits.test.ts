@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { entryOf, type ShippedRecord, ship, smallEntry, utf8, values } from "./pipeline-fixture.ts";
 
@@ -59,7 +59,7 @@ suite("LinePipeline limits with other encodings than UTF-8", () => {
     );
   });
 
-  test("splits a line only where the next character would not fit, and the same way after a restart [slow]", () => {
+  test("splits a line only where the next character would not fit, and the same way after a restart [slow]", async () => {
     for (const [encoding, alphabet] of Object.entries(ALPHABETS)) {
       const line = fc.array(fc.constantFrom(...alphabet), { minLength: 1, maxLength: 80 });
       const property = fc.property(line, fc.integer({ min: 4, max: 40 }), fc.nat(), (line, max, nth) => {
@@ -78,7 +78,7 @@ suite("LinePipeline limits with other encodings than UTF-8", () => {
         const again = ship(rules, file, { from, flush: FINAL_FLUSH });
         assert.deepEqual(values(again), texts.slice(nth % records.length));
       });
-      fc.assert(property, { numRuns: 300 });
+      await fc.assert(property, { numRuns: 300 });
     }
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryOf, ship } from "./pipeline-fixture.ts";
 
 const some = (...texts: string[]) => fc.constantFrom(...texts);
@@ -52,8 +52,8 @@ const rules = fc.constantFrom<Record<string, unknown>>(
   { parse: { preset: "json" }, schema: "fluent-bit" },
 );
 
-test("a compact JSON line, which is copied in ranges, gives the same record as one that is written field by field [slow]", () => {
-  fc.assert(
+test("a compact JSON line, which is copied in ranges, gives the same record as one that is written field by field [slow]", async () => {
+  await fc.assert(
     fc.property(rules, fc.array(line, { minLength: 1 }), (fields, lines) => {
       const shipped = (change: (text: string) => string) =>
         ship(entryOf(fields), Buffer.from([...lines, ...lines].map(change).join(""), "latin1")).records;

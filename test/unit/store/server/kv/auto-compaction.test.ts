@@ -11,7 +11,7 @@ function run(settings: AutoCompaction, minutes: number): (readonly [minute: numb
   const policy = autoCompactionPolicy(settings, 0);
   assert.ok(policy);
   const compactions: (readonly [number, number])[] = [];
-  for (let nowMs = 0; nowMs < minutes * MINUTE_MS; ) {
+  for (let nowMs = 0; nowMs < minutes * MINUTE_MS;) {
     policy.sample(1 + Math.floor(nowMs / MINUTE_MS));
     nowMs += policy.intervalMs;
     const revision = policy.due(nowMs, 1 + Math.floor(nowMs / MINUTE_MS));

@@ -81,7 +81,7 @@ test("Watch serves several ranges on one stream, with filters", async () => {
   await put(fixture, "b", "1");
   await fixture.call(`${KV}/DeleteRange`, [DeleteRangeRequest, DeleteRangeResponse], { key: text("b") });
   const byWatch = new Map<number, string[]>();
-  for (let taken = 0; taken < 4; ) {
+  for (let taken = 0; taken < 4;) {
     const response = await stream.next();
     byWatch.set(response.watchId, [...(byWatch.get(response.watchId) ?? []), ...shown(response)]);
     taken += response.events.length;

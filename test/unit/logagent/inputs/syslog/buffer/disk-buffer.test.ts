@@ -50,7 +50,7 @@ async function addSynced(buffer: DiskBuffer, texts: readonly string[]): Promise<
 async function contentOf(buffer: DiskBuffer) {
   const { acked, frame, synced } = buffer.state;
   const found: { text: string; pos: string; to: number; frame: number }[] = [];
-  for (let at = frame; at < synced; ) {
+  for (let at = frame; at < synced;) {
     const reading = await buffer.read(at);
     if (reading.kind === "damaged") found.push({ text: "lost", pos: "", to: reading.to, frame: reading.to });
     else

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { StreamFramer } from "../../../../../../logagent/inputs/syslog/wire/stream-framer.ts";
 
 const WRONG_COUNT = "wrong count";
@@ -168,7 +168,7 @@ test("StreamFramer trusts counts again after a correct one, and does not wait fo
   assert.deepEqual(messages.slice(-3), ["<14>a", "<14>b", quoting]);
 });
 
-test("StreamFramer loses no text and holds a bounded amount, whatever the counts, reads and flushes [slow]", () => {
+test("StreamFramer loses no text and holds a bounded amount, whatever the counts, reads and flushes [slow]", async () => {
   const piece = fc.oneof(
     fc.constantFrom("<1>", "<14>", " ", "\n", "\0", "a", "bc", "<"),
     fc.nat(40).map(String),
@@ -176,7 +176,7 @@ test("StreamFramer loses no text and holds a bounded amount, whatever the counts
   );
   const reads = fc.array(fc.tuple(fc.array(piece, { maxLength: 6 }), fc.nat(9)), { maxLength: 30 });
   const text = (bytes: string) => bytes.replace(/[\d \n\0]/g, "");
-  fc.assert(
+  await fc.assert(
     fc.property(reads, (chunks) => {
       let passed = "";
       const framer = new StreamFramer(

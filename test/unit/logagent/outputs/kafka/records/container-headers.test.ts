@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_PRODUCER } from "../../../../../../kafka/records/batch-header.ts";
 import { RecordBuffers } from "../../../../../../logagent/outputs/batching/record-buffers.ts";
 import {
@@ -88,7 +88,7 @@ suite("headers of container log records", () => {
 
   test("KafkaBatch.append() writes the stream and the runtime's timestamp, for any batch size", async () => {
     const templates = new HeaderTemplates();
-    const property = fc.asyncProperty(
+    const property = fc.property(
       records,
       base,
       fc.boolean(),
@@ -100,7 +100,7 @@ suite("headers of container log records", () => {
         const delivery = { topic: "t", file, spans, readAtMs: 5, headers, customHeaders };
         const lineOverheadBytes = templates.lineOverheadBytes(delivery);
         const found: object[] = [];
-        for (let next = 0; next < all.length; ) {
+        for (let next = 0; next < all.length;) {
           const batch = newKafkaBatch(
             { compression: "none", templates },
             { recordsBytesMax, buffers: new RecordBuffers() },
@@ -126,7 +126,7 @@ suite("headers of container log records", () => {
     await fc.assert(property, { numRuns: 500 });
   });
 
-  test("MessageBatch.append() sets the same headers", () => {
+  test("MessageBatch.append() sets the same headers", async () => {
     const property = fc.property(records, base, fc.boolean(), (all, from, headers) => {
       const file = new RecordedFile("s");
       const spans = spansOf(all, from);
@@ -137,6 +137,6 @@ suite("headers of container log records", () => {
         expected(file, spans, all, headers),
       );
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });

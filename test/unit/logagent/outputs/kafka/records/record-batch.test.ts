@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import { createRecordsBatch, jsCRC32C } from "@platformatic/kafka";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_PRODUCER, sealBatchHeader } from "../../../../../../kafka/records/batch-header.ts";
 import {
   RECORD_OVERHEAD_BYTES_MAX,
@@ -190,8 +190,8 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() matches the output of an independent encoder [slow]", () => {
-    fc.assert(
+  it("append() matches the output of an independent encoder [slow]", async () => {
+    await fc.assert(
       fc.property(deliveries, (parts) => {
         const all = toDeliveries(parts);
         assert.equal(encode(all).toString("hex"), encodeElsewhere(all).toString("hex"));
@@ -202,7 +202,7 @@ describe("RecordBatchEncoder", () => {
 
   it("append() writes what an independent decoder reads back", async () => {
     await fc.assert(
-      fc.asyncProperty(deliveries, async (parts) => {
+      fc.property(deliveries, async (parts) => {
         const all = toDeliveries(parts);
         const batch = await decodeBatch(new Decoder(encode(all)));
         const lines = all.flatMap(({ file, spans, readAtMs, headers }) =>
@@ -231,14 +231,14 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() stops before a record that would exceed the limit, but accepts an oversized first record", () => {
-    fc.assert(
+  it("append() stops before a record that would exceed the limit, but accepts an oversized first record", async () => {
+    await fc.assert(
       fc.property(deliveries, fc.integer({ min: 200, max: 20_000 }), (parts, recordsBytesMax) => {
         const all = toDeliveries(parts);
         const buffers = new RecordBuffers();
         let count = 0;
         for (const delivery of all) {
-          for (let first = 0; first < delivery.spans.count; ) {
+          for (let first = 0; first < delivery.spans.count;) {
             const encoder = new RecordBatchEncoder({ recordsBytesMax, buffers });
             const next = encoder.append(delivery, undefined, first);
             assert.equal(encoder.count, next - first);
@@ -259,8 +259,8 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() uses no more memory than the sink is charged", () => {
-    fc.assert(
+  it("append() uses no more memory than the sink is charged", async () => {
+    await fc.assert(
       fc.property(deliveries, (parts) => {
         const all = toDeliveries(parts);
         const batch = encode(all).length - 61;
@@ -303,7 +303,7 @@ describe("sealBatchHeader()", () => {
 describe("writeRecords()", () => {
   it("splits a batch into two that hold the same records", async () => {
     await fc.assert(
-      fc.asyncProperty(deliveries, fc.nat(), async (parts, at) => {
+      fc.property(deliveries, fc.nat(), async (parts, at) => {
         const all = toDeliveries(parts);
         const encoder = new RecordBatchEncoder(bigBatch);
         const whole = await decodeBatch(new Decoder(encode(all, encoder)));

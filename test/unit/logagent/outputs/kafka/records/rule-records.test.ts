@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { suite, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_PRODUCER } from "../../../../../../kafka/records/batch-header.ts";
 import { bookkeepingBytesPerLine } from "../../../../../../logagent/outputs/batching/batch-ledger.ts";
 import { splitInHalf } from "../../../../../../logagent/outputs/batching/fix-rejected-batch.ts";
@@ -96,7 +96,7 @@ const partText = (part: RuleRecord["part"]): string | undefined =>
 
 suite("records produced by rules", () => {
   test("KafkaBatch.append() writes their key, part and position, for any batch size [slow]", async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(ruleRecord, { minLength: 1, maxLength: 30 }),
       fc.boolean(),
       fc.option(text, { nil: undefined }),
@@ -107,7 +107,7 @@ suite("records produced by rules", () => {
         file.length = spans.to;
         const delivery = { topic: "t", file, spans, readAtMs: 5, headers };
         const found: Decoded[] = [];
-        for (let next = 0; next < records.length; ) {
+        for (let next = 0; next < records.length;) {
           const batch = newKafkaBatch(shared, { recordsBytesMax, buffers: new RecordBuffers() });
           next = batch.append(delivery, { first: next, lineOverheadBytes: 7 });
           await batch.prepare();

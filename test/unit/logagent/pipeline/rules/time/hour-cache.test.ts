@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter, Text } from "../../../../../../logagent/pipeline/encode/byte-writer.ts";
 import { findTime } from "../../../../../../logagent/pipeline/rules/time/formats.ts";
 import { HourCache } from "../../../../../../logagent/pipeline/rules/time/hour-cache.ts";
@@ -50,9 +50,9 @@ const zone = some(
 );
 const after = some("", " a", " 2024", " +0200", " EST", " [7] LOG:  x", " 2026-01-01 00:00:00");
 
-test("HourCache.find() agrees with the full search, whatever lines came before [slow]", () => {
+test("HourCache.find() agrees with the full search, whatever lines came before [slow]", async () => {
   let found = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       date,
       zone,
@@ -78,7 +78,7 @@ test("HourCache.find() agrees with the full search, whatever lines came before [
   assert.ok(found > 200, `only ${found} lines took the fast path`);
 });
 
-test("HourCache.find() agrees with the full search when the format and the time of the read change between lines [slow]", () => {
+test("HourCache.find() agrees with the full search when the format and the time of the read change between lines [slow]", async () => {
   const readMs = fc.constantFrom(
     WRITTEN_MS - 3_600_000,
     WRITTEN_MS,
@@ -86,7 +86,7 @@ test("HourCache.find() agrees with the full search when the format and the time 
     Date.parse("2027-11-01T00:00:00Z"),
   );
   const lines = fc.array(fc.tuple(before, date, clock, fraction, zone, after), { minLength: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(readMs, { minLength: 3 }), lines, (reads, all) => {
       const times = new LineTimes({ timeZone: "Europe/Berlin" });
       let nowMs = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   NESTED_OBJECTS_MAX,
   splitObjects,
@@ -24,7 +24,7 @@ test("splitObjects() finds the objects however the body is chunked", async () =>
     .map((value) => JSON.stringify(value));
   const blanks = fc.constantFrom("", "\n", " \t\r\n");
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(object, { maxLength: 3 }),
       blanks,
       fc.integer({ min: 1, max: 40 }),

@@ -10,7 +10,7 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runAtOnce } from "../../../../../../base/async/steps.ts";
 import { RangeResponse } from "../../../../../../store/proto/gen/rpc.ts";
 import { ROUTES } from "../../../../../../store/server/transport/json/routes.ts";
@@ -43,14 +43,14 @@ function anyValue(field: DescField, depth: number): fc.Arbitrary<JsonValue> {
   return field.fieldKind === "list" ? fc.array<JsonValue>(one, { minLength: 1, maxLength: 3 }) : one;
 }
 
-test("writeResponse() writes every response type as @bufbuild/protobuf does", () => {
+test("writeResponse() writes every response type as @bufbuild/protobuf does", async () => {
   for (const { output } of ROUTES.values()) {
     const check = (json: JsonObject) => {
       const message = fromJson(output, json);
       const text = runAtOnce(writeResponse(output, toBinary(output, message)));
       assert.deepEqual(JSON.parse(text), toJson(output, message, { useProtoFieldName: true }));
     };
-    fc.assert(fc.property(anyMessage(output), check), { numRuns: 15 });
+    await fc.assert(fc.property(anyMessage(output), check), { numRuns: 15 });
   }
 });
 
