@@ -1,4 +1,3 @@
-import { getOrCompute } from "../memoize.ts";
 import type { Meter } from "./dfa.ts";
 import { type ByteRange, NO_RUNE, runeAfter, widthAfter } from "./instructions.ts";
 import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, UNCACHED_STEP_COST } from "./nfa.ts";
@@ -62,6 +61,6 @@ export class UnfinishedMatches {
   }
 
   #nodeOf(state: NfaState): Node {
-    return getOrCompute(this.#nodes, JSON.stringify(state), () => ({ state, steps: new Map() }));
+    return this.#nodes.getOrInsertComputed(JSON.stringify(state), () => ({ state, steps: new Map() }));
   }
 }

@@ -1,7 +1,6 @@
 /** Determines which lists a host runs. The agent and `logctl` share this code, so they cannot disagree. */
 
 import { errorMessage } from "../../base/errors.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { parseGroupNames } from "./group-names.ts";
 import { ALL, groupListKey, type HostKeys, stagedKey, switchKey } from "./keys.ts";
 import { digestOf, isReached, readStaged, readSwitch } from "./staging.ts";
@@ -124,7 +123,7 @@ function namesIn(membership: Source | undefined): { names: readonly string[]; re
 /** Memoizes by buffer identity: `logctl` evaluates thousands of hosts that share their groups' values. */
 function cached<Result>(compute: (value: Uint8Array) => Result): (value: Uint8Array) => Result {
   const results = new WeakMap<Uint8Array, Result>();
-  return (value) => getOrCompute(results, value, compute);
+  return (value) => results.getOrInsertComputed(value, compute);
 }
 
 const cachedDigest = cached(digestOf);

@@ -3,7 +3,6 @@
 import { fstatSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { unlessSystemError } from "../../base/errors.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { isNamedAfter } from "../../base/patterns/rotated-names.ts";
 import { folderOf } from "../files/file-folder.ts";
 import { contentOf } from "../files/hash.ts";
@@ -65,7 +64,7 @@ export function renamedFileFinder(): (checkpoint: Checkpoint) => boolean {
   const pathsByFolder = new Map<string, ReadonlyMap<string, string>>();
   return (checkpoint) => {
     if (isAtItsPath(checkpoint)) return false;
-    const paths = getOrCompute(pathsByFolder, folderOf(checkpoint), pathsByStableKey);
+    const paths = pathsByFolder.getOrInsertComputed(folderOf(checkpoint), pathsByStableKey);
     const path = paths.get(stableKeyOf(checkpoint));
     return path !== undefined && hasSeenBytesAt(path, checkpoint);
   };

@@ -4,7 +4,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorCode, unlessSystemError } from "../../base/errors.ts";
 import { statFile } from "../../base/fs/file-stats.ts";
 import { readFolder } from "../../base/fs/read-folder.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import type { Checkpoint, FileIdentity } from "../state/checkpoints/checkpoint.ts";
 import type { MountTable } from "./mounts.ts";
 import { statOf } from "./stat.ts";
@@ -92,7 +91,7 @@ export class DirectoryCache {
 
   /** Like `list`, but joins a call that is in progress. Thousands of files of one directory may ask at once. */
   listShared(folder: string): Promise<DirectoryListing> {
-    return getOrCompute(this.#shared, folder, () =>
+    return this.#shared.getOrInsertComputed(folder, () =>
       this.list(folder).finally(() => this.#shared.delete(folder)),
     );
   }

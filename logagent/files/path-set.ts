@@ -1,5 +1,4 @@
 import { dirname } from "node:path";
-import { getOrCompute } from "../../base/memoize.ts";
 import type { Subtrees } from "./subtrees.ts";
 
 /** Absolute paths. Those in a subtree can be read and replaced without visiting the others. */
@@ -47,5 +46,5 @@ function link(path: string, children: Map<string, Set<string>>): void {
   const parent = dirname(path);
   if (parent === path) return;
   if (!children.has(parent)) link(parent, children);
-  getOrCompute(children, parent, () => new Set()).add(path);
+  children.getOrInsertComputed(parent, () => new Set()).add(path);
 }

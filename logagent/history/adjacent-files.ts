@@ -2,7 +2,6 @@
 import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { containerFormat } from "../../conf/collect/containers.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { isSameBytes } from "../files/hash.ts";
@@ -65,7 +64,7 @@ async function endOfStoredBefore(
 
 /** For a file of a dated log, the newest file of the path before it. */
 export function previousDatedFile({ listing, logPath }: Candidate): Generation | undefined {
-  return getOrCompute(seriesByListing, listing, previousInSeries).get(logPath);
+  return seriesByListing.getOrInsertComputed(listing, previousInSeries).get(logPath);
 }
 
 /** The start of the next file, if live shipping has completed this file's last line with it. */

@@ -1,7 +1,6 @@
 /** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
 import type { Abortable } from "../../base/async/abort.ts";
 import { invariant } from "../../base/invariant.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
@@ -36,7 +35,7 @@ export async function deliveredFiles(
   const wanted = new PathSelection(selection.path, runtime);
   const files = new Map<string, DeliveredFile>();
   const fileOf = (id: string, path: string) =>
-    getOrCompute(files, id, () => ({ id, path, segments: [], losses: [] }));
+    files.getOrInsertComputed(id, () => ({ id, path, segments: [], losses: [] }));
   const { progress, coveredSinceMs } = await eachSegment(
     runtime,
     { ...options, isWanted: (id) => id > after },

@@ -1,6 +1,5 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import { errorCode } from "../../base/errors.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { TopicReader } from "../../kafka/consumer/topic-reader.ts";
 import { missingTopic } from "../outputs/kafka/producer-settings.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
@@ -30,7 +29,9 @@ export function missingTopicsOf(runtime: SinkRuntime, { signal }: Abortable): Mi
     }
   };
   return async (topics) => {
-    const lookups = [...new Set(topics)].map((topic) => getOrCompute(known, topic, () => lookUp(topic)));
+    const lookups = [...new Set(topics)].map((topic) =>
+      known.getOrInsertComputed(topic, () => lookUp(topic)),
+    );
     return (await Promise.all(lookups)).flat();
   };
 }

@@ -4,7 +4,6 @@ import { fstatSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import { activePathsOf, withLowerCounters, withoutInnerCounter } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
@@ -84,7 +83,7 @@ export async function listCandidates(
   const byLog = new Map<string, Checkpoint[]>();
   for (const checkpoint of known)
     for (const log of [checkpoint.path, ...activePathsOf(checkpoint.path)])
-      getOrCompute(byLog, log, () => []).push(checkpoint);
+      byLog.getOrInsertComputed(log, () => []).push(checkpoint);
   const byPath = Map.groupBy(known, ({ path }) => path);
   const generations = await listGenerations(context, known, { ...options, includesShared: true });
   const listing = generations.map(withLogOfCheckpoint);

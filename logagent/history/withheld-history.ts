@@ -2,7 +2,6 @@
 
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, overlaps } from "../../base/byte-ranges.ts";
-import { getOrCompute } from "../../base/memoize.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
 import { withheldOf } from "../../conf/fleet/segment.ts";
 import { PathSelection } from "../files/path-selection.ts";
@@ -69,7 +68,7 @@ export async function readWithheldHistory(
     { ...options, isWanted: () => true, snapshot },
     (segment) => {
       if (!wanted.hasFile(segment.file, segment.path)) return;
-      const history = getOrCompute(histories, segment.file, () => emptyHistory(segment.path));
+      const history = histories.getOrInsertComputed(segment.file, () => emptyHistory(segment.path));
       addSegment(history, segment);
     },
   );

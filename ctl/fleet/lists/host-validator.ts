@@ -5,7 +5,6 @@
  * validation.
  */
 
-import { getOrCompute } from "../../../base/memoize.ts";
 import {
   decidingTexts,
   type Entry,
@@ -92,7 +91,7 @@ export class HostValidator {
     const rules = this.#rulesOf(status);
     const used = [...before.lists, ...after.lists].flatMap(({ value }) => this.#read(value).variables);
     const inputs = `${before.digest} ${after.digest} ${inputsOf(rules, used)}`;
-    return getOrCompute(this.#verdicts, inputs, () => this.#evaluate(lists, rules));
+    return this.#verdicts.getOrInsertComputed(inputs, () => this.#evaluate(lists, rules));
   }
 
   #evaluate(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
@@ -159,23 +158,23 @@ export class HostValidator {
     if (
       generic &&
       variables.length > 0 &&
-      getOrCompute(generic.accepted, id, () => reasonWith(generic.accepts) === undefined)
+      generic.accepted.getOrInsertComputed(id, () => reasonWith(generic.accepts) === undefined)
     )
       return undefined;
-    return getOrCompute(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () =>
+    return this.#reasons.getOrInsertComputed(`${id} ${inputsOf(rules, variables)}`, () =>
       reasonWith(status?.accepts),
     );
   }
 
   #entry(written: unknown) {
-    return getOrCompute(this.#entries, written, () => ({
-      id: getOrCompute(this.#ids, JSON.stringify(written), () => this.#ids.size),
+    return this.#entries.getOrInsertComputed(written, () => ({
+      id: this.#ids.getOrInsertComputed(JSON.stringify(written), () => this.#ids.size),
       variables: decidingVariables(written),
     }));
   }
 
   #read(value: Uint8Array): ReadList {
-    return getOrCompute(this.#lists, value, () => {
+    return this.#lists.getOrInsertComputed(value, () => {
       const read = orProblem(() => readEntries(value));
       if ("problem" in read) return { entries: [], problem: read.problem, variables: [] };
       const variables = [...new Set(read.value.flatMap(decidingVariables))];
@@ -199,14 +198,17 @@ export class HostValidator {
       accepts?.hasKubeletDir,
       all.map(([name]) => name),
     ]);
-    const kind = getOrCompute(this.#kinds, inputs, () => this.#kinds.size);
+    const kind = this.#kinds.getOrInsertComputed(inputs, () => this.#kinds.size);
     const shared = accepts && withPlaceholders(accepts);
     return {
       kind,
       status,
       generic: shared && {
         accepts: shared,
-        accepted: getOrCompute(this.#accepted, JSON.stringify([kind, shared.variables]), () => new Map()),
+        accepted: this.#accepted.getOrInsertComputed(
+          JSON.stringify([kind, shared.variables]),
+          () => new Map(),
+        ),
       },
       variables: new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]]))),
     };

@@ -1,6 +1,5 @@
 /** The fleet's volume, as `logctl top -w json` prints it and the console shows it. */
 
-import { getOrCompute } from "../../../base/memoize.ts";
 import {
   addVolume,
   largestFirst,
@@ -67,7 +66,7 @@ export function sumHosts(
         if (isPerHost(by) && name !== "") rows.push(Object.assign(volume, { name, host }));
         else
           addVolume(
-            getOrCompute(shared, name, () => ({ name, ...noVolume() })),
+            shared.getOrInsertComputed(name, () => ({ name, ...noVolume() })),
             volume,
           );
       }

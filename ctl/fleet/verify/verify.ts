@@ -7,7 +7,6 @@
  * 3. The set of offsets of each segment that still differs. It shows which topics lack records. Unless they lack
  *    all, the agent's offsets for the segment give the exact ranges.
  */
-import { getOrCompute } from "../../../base/memoize.ts";
 import { decodeOffsets } from "../../../base/offset-list.ts";
 import { counted } from "../../../base/text/format.ts";
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
@@ -278,7 +277,7 @@ class Verifier {
   /** Undefined if the agent can't reproduce the segment's records: its file is gone, or the rules have changed. */
   async #exactRanges({ target, host, file, tally }: Check): Promise<readonly AbsentRange[] | undefined> {
     const { segment } = tally;
-    const used = getOrCompute(this.#refined, host, () => ({ segments: 0, ranges: 0 }));
+    const used = this.#refined.getOrInsertComputed(host, () => ({ segments: 0, ranges: 0 }));
     if (used.segments >= REFINED.segmentsMax || used.ranges >= REFINED.rangesMax || this.#silent.has(host))
       return undefined;
     used.segments += 1;
@@ -303,7 +302,7 @@ class Verifier {
   }
 
   #retentionOf(topic: string): Promise<Retention> {
-    return getOrCompute(this.#retentions, topic, () => this.#deps.topics.retentionOf(topic));
+    return this.#retentions.getOrInsertComputed(topic, () => this.#deps.topics.retentionOf(topic));
   }
 }
 

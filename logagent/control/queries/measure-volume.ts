@@ -1,7 +1,6 @@
 /** Responds to the query of `logctl top`. Volume is counted by file only while a measurement runs. */
 
 import type { Clock } from "../../../base/async/clock.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import {
@@ -168,7 +167,10 @@ class Measurement implements Disposable {
 
   #add(source: Source, counts: Counts): void {
     const create = () => ({ sink: this.#sink.name, source, volume: noVolume() });
-    addVolume(getOrCompute(this.#measured, `${fileKey(source)}\0${source.topic}`, create).volume, counts);
+    addVolume(
+      this.#measured.getOrInsertComputed(`${fileKey(source)}\0${source.topic}`, create).volume,
+      counts,
+    );
   }
 }
 
@@ -192,7 +194,7 @@ const NAMES: Readonly<Record<TopDimension, (one: Measured) => string>> = {
 function grouped(measured: readonly Measured[], by: TopDimension): Map<string, Volume> {
   const groups = new Map<string, Volume>();
   for (const one of by === "topic" ? measured : oneForEachFile(measured))
-    addVolume(getOrCompute(groups, NAMES[by](one), noVolume), one.volume);
+    addVolume(groups.getOrInsertComputed(NAMES[by](one), noVolume), one.volume);
   return groups;
 }
 

@@ -3,7 +3,6 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import { allowCompilers } from "../../../base/runtime/v8.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
@@ -104,7 +103,7 @@ export class DraftConfig implements AsyncDisposable {
   #open(path: string | undefined): DraftEntry | undefined {
     const { entry, raw } = this.#entries.get(path ?? "") ?? {};
     if (entry === undefined) return undefined;
-    return getOrCompute(this.#opened, entry.path, () => {
+    return this.#opened.getOrInsertComputed(entry.path, () => {
       const { config, ip, sinks, own, hashKey, clock, log } = this.#deps;
       const { sink, checkpoints } = sinkNamed(sinks, sinksOfEntry(entry)[0] ?? "");
       const running = sinks.flatMap(({ scanned }) => [...scanned.values()]);

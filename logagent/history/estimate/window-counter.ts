@@ -2,7 +2,6 @@
 import { hostname } from "node:os";
 import { crc32 } from "node:zlib";
 import type { Abortable } from "../../../base/async/abort.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { NO_VOLUME, type PeriodVolume } from "../../../conf/fleet/estimate-query.ts";
 import { findAlignedHole } from "../../files/holes.ts";
@@ -98,10 +97,9 @@ export class WindowCounter {
 
   #compile({ fd }: StoredFile, { entry: { context }, settings: { rules } }: Shipping): Compiled {
     const encoding = encodingOfFile(rules.encoding, bytesAt(fd, 0, HEAD_BYTES));
-    return getOrCompute(
-      getOrCompute(this.#compiled, rules, () => new Map()),
-      encoding,
-      (): Compiled => {
+    return this.#compiled
+      .getOrInsertComputed(rules, () => new Map())
+      .getOrInsertComputed(encoding, (): Compiled => {
         const scheduler = new RuleScheduler(context.deps);
         const compile = (some: FileEntry) =>
           new LinePipeline({ ...some, encoding }, scheduler.budget, context.deps.hashKey);
@@ -115,8 +113,7 @@ export class WindowCounter {
           masked: compile(rules),
           unmasked: () => (unmasked ??= compile({ ...rules, parse, redact: [] })),
         };
-      },
-    );
+      });
   }
 
   /** Passes the window's runs to `take`. Returns the bytes of the window that are skipped because of holes. */

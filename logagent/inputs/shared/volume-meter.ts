@@ -1,5 +1,4 @@
 import type { Clock } from "../../../base/async/clock.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { Volume } from "../../../conf/fleet/top-query.ts";
 import type { LineSpans } from "../../pipeline/framing/types.ts";
 
@@ -61,7 +60,7 @@ export class VolumeMeter {
     if (source.pod === undefined) return;
     const countedAtMs = this.#clock.monotonicMs();
     const name = this.#placeOf(source.pod.namespace, countedAtMs);
-    const sum = getOrCompute(this.#namespaces, name, () => ({ ...NO_BYTES, countedAtMs }));
+    const sum = this.#namespaces.getOrInsertComputed(name, () => ({ ...NO_BYTES, countedAtMs }));
     sum.readBytes += counts.readBytes ?? 0;
     sum.withheldBytes += counts.withheldBytes ?? 0;
     sum.shippedBytes += counts.shippedBytes ?? 0;

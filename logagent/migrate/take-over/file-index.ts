@@ -1,6 +1,5 @@
 // Looks up log files by what a shipper identifies them by: a fingerprint, an inode number or a path.
 import { basename, dirname } from "node:path";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import { realPathOf } from "../../files/stat.ts";
 import { KERNEL_TICK_MS, msOf, wasRenamed } from "../../files/times.ts";
@@ -60,7 +59,7 @@ export class FileIndex {
     const ofLog = this.filesOf(position.path);
     // Other logs may start with the same bytes, so they are searched only if the position's log is unknown.
     if (ofLog.length > 0) return (await this.#groupByFingerprint(ofLog, method)).get(value) ?? [];
-    const all = await getOrCompute(this.#byFingerprint, method, async () => {
+    const all = await this.#byFingerprint.getOrInsertComputed(method, async () => {
       const groups = await this.#groupByFingerprint(this.#files, method);
       for (const files of groups.values()) files.sort(byAge);
       return groups;
@@ -98,7 +97,7 @@ export class FileIndex {
     for (const file of files) {
       const head = await this.#contents.head(file, method.headBytes);
       const value = head && method.compute(head);
-      if (value !== undefined) getOrCompute(groups, value, () => []).push(file);
+      if (value !== undefined) groups.getOrInsertComputed(value, () => []).push(file);
     }
     return groups;
   }

@@ -1,7 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import type { Condition } from "../../../conf/diagnostics/problems.ts";
 import type { QueueDeps } from "../options.ts";
@@ -188,7 +187,7 @@ export class BatchedSink implements Sink {
     const slices = splitByPartition(delivery, this.#destination, this.deps.rack);
     const names = topicsOf(delivery);
     return names.map((name) => ({
-      topic: getOrCompute(this.#topics, name, () => this.#newQueues(name)),
+      topic: this.#topics.getOrInsertComputed(name, () => this.#newQueues(name)),
       slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
     }));
   }

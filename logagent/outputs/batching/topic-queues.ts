@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { DeliveryError } from "../../../kafka/delivery-error.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../output.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
@@ -194,7 +193,7 @@ export class TopicQueues implements QueueHost {
   }
 
   #queue(index: number): PartitionQueue {
-    return getOrCompute(this.#queues, index, () => new PartitionQueue(this, index, this.#context));
+    return this.#queues.getOrInsertComputed(index, () => new PartitionQueue(this, index, this.#context));
   }
 
   #onMetadataError(error: DeliveryError): void {

@@ -3,7 +3,6 @@ import type { Admin, Kafka, Producer } from "kafkajs";
 import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { TopicConfig } from "../../../kafka/cluster/cluster.ts";
 import { OauthTokens } from "../../../kafka/connection/oauth-tokens.ts";
 import { DeliveryError } from "../../../kafka/delivery-error.ts";
@@ -88,8 +87,7 @@ export class KafkajsDestination implements Destination {
     invariant(batch instanceof MessageBatch, "a kafkajs sink sends the batches it made");
     const { topic, partition } = target;
     const what = `Cannot deliver to partition ${partition} of topic ${topic} on ${this.#options.brokers.join(",")}`;
-    const shared = getOrCompute(
-      this.#producers,
+    const shared = this.#producers.getOrInsertComputed(
       topic,
       () => new SharedPromise(() => this.#connectProducer()),
     );

@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../base/memoize.ts";
 import { chargeOf, splitByPartition } from "../batching/partitioner.ts";
 import { type ShippedFile, type StagedChanges, type TopicStatus, topicsOf } from "../output.ts";
 import type { SessionContext } from "./context.ts";
@@ -174,9 +173,9 @@ export class Backlog {
   }
 
   #backlogOf(names: readonly string[]): TopicBacklog {
-    return getOrCompute(this.#topics, names.join(" "), () => {
+    return this.#topics.getOrInsertComputed(names.join(" "), () => {
       const backlog = new TopicBacklog(names, this.#context, this.#onChange);
-      for (const name of names) getOrCompute(this.#users, name, () => []).push(backlog);
+      for (const name of names) this.#users.getOrInsertComputed(name, () => []).push(backlog);
       return backlog;
     });
   }

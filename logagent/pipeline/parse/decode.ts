@@ -1,5 +1,4 @@
 // `parse.decode` and `parse.expandKeys`, which change the structure of a parsed line.
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { LINE_FIELD } from "../../../conf/collect/conditions.ts";
 import type { DecodeRule } from "../../../conf/collect/parse/parse-field.ts";
@@ -229,8 +228,8 @@ function put(
 /** `a`, `_a`, `_a_2` and so on, as in the record. */
 function freeKey(object: DecodedObject, wanted: string): string {
   if (!(wanted in object)) return wanted;
-  const byKey = getOrCompute(collisions, object, () => new Map());
-  const used = getOrCompute(byKey, wanted, () => ({ count: 0, keys: [] }));
+  const byKey = collisions.getOrInsertComputed(object, () => new Map());
+  const used = byKey.getOrInsertComputed(wanted, () => ({ count: 0, keys: [] }));
   for (;;) {
     used.count += 1;
     const key = used.count === 1 ? `_${wanted}` : `_${wanted}_${used.count}`;

@@ -1,6 +1,5 @@
 // Finds the text around a record that is only a part of a line or multiline group, so that redaction and filters can match
 // across the cut. The text comes from the file, so a checkpoint needs no state for it, and never holds a secret.
-import { getOrCompute } from "../../../base/memoize.ts";
 import { rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import { findRows, type RowFormat } from "../container/find-rows.ts";
 import type { LogRules, ReadLog } from "../container/read-log.ts";
@@ -123,7 +122,7 @@ export function inContainerLog(
       timeouts: new Set(input.flush.group && !input.flush.final ? [...breaks, to] : breaks),
       before(index) {
         if (index - from >= SECRET_BYTES_MAX) return bytes.subarray(index - SECRET_BYTES_MAX, index);
-        const earlier = getOrCompute(beforeRun, stream, readBeforeRun);
+        const earlier = beforeRun.getOrInsertComputed(stream, readBeforeRun);
         return Buffer.concat([earlier, bytes.subarray(from, index)]).subarray(-SECRET_BYTES_MAX);
       },
       isLostBefore: (index) => isStartLost && index - from < SECRET_BYTES_MAX,

@@ -1,5 +1,4 @@
 import { dirname } from "node:path";
-import { getOrCompute } from "../../../base/memoize.ts";
 import {
   applyChanges,
   type Checkpoint,
@@ -143,7 +142,7 @@ class Groups {
   add(checkpoint: Checkpoint): void {
     if (this.#byKey === undefined) return;
     for (const key of this.#keysOf(checkpoint))
-      getOrCompute(this.#byKey, key, () => new Set()).add(checkpoint);
+      this.#byKey.getOrInsertComputed(key, () => new Set()).add(checkpoint);
   }
 
   remove(checkpoint: Checkpoint): void {

@@ -2,7 +2,6 @@ import { hash } from "node:crypto";
 import { z } from "zod";
 import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
 import { NO_FILTERS, type SelectionRules, selectionOf } from "../../pipeline/rules/selection.ts";
@@ -41,7 +40,7 @@ export class SelectionLog {
 
   /** Remembers an entry's selection, and returns its ID. Undefined if the entry ships every record. */
   idOf(rules: SelectionRules): string | undefined {
-    return getOrCompute(this.#ids, rules, () => ({ id: this.#add(selectionOf(rules)) })).id;
+    return this.#ids.getOrInsertComputed(rules, () => ({ id: this.#add(selectionOf(rules)) })).id;
   }
 
   get(id: string): SelectionRules | undefined {
@@ -83,7 +82,7 @@ const filtersIds = new WeakMap<SelectionRules, string>();
 
 /** A hash of the filters, and of the options that decide what they see. */
 export function filtersIdOf(rules: SelectionRules): string {
-  return getOrCompute(filtersIds, rules, () =>
+  return filtersIds.getOrInsertComputed(rules, () =>
     idOfText(JSON.stringify(selectionOf({ ...rules, sample: undefined }) ?? NO_FILTERS)),
   );
 }

@@ -1,5 +1,4 @@
 import { type ByteRange, bytesIn, subtract, union } from "../../../base/byte-ranges.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import { clipped } from "../../../base/text/format.ts";
 import { acknowledgmentOf, covers } from "../../../conf/fleet/verdict.ts";
 import type { Acknowledgment, Gap } from "../../../conf/fleet/watermark.ts";
@@ -96,7 +95,7 @@ export class Ledger {
       if (ofPath?.delete(before) && ofPath.size === 0) this.#items.delete(before.source?.path);
     }
     if (after !== undefined)
-      getOrCompute(this.#items, after.source?.path, () => new Set<LedgerItem>()).add(after);
+      this.#items.getOrInsertComputed(after.source?.path, () => new Set<LedgerItem>()).add(after);
     this.onChange?.();
   }
 

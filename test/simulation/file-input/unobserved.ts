@@ -1,6 +1,5 @@
 // Which files have had a change that no agent could observe. The agent may report a possible loss for them, and with at-least-once
 // delivery it may ship their lines again. Every other history is ordinary, whether an agent runs or not.
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { Content } from "./content.ts";
 import { DEFAULT_LOG } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
@@ -76,7 +75,7 @@ export class UnobservedChanges {
       const isOfLog = ({ pastPaths, content }: Inode) => pastPaths.has(log) || content.kind === "foreign";
       const unreadable = world.inodes.filter((one) => one.pastPaths.has(log) && one.badRange !== undefined);
       if (unreadable.length > 0) this.#logs.add(log);
-      const involved = getOrCompute(this.#involved, log, () => new Set());
+      const involved = this.#involved.getOrInsertComputed(log, () => new Set());
       for (const inode of [...changed.filter(isOfLog), ...unreadable, world.at(log) ?? []].flat()) {
         involved.add(inode.content);
         involved.add(before.get(inode)?.content ?? inode.content);

@@ -1,5 +1,5 @@
 /** Finds the entries that change on each host, and chooses the hosts that estimate them. */
-import { getOrCompute, memoize } from "../../../../base/memoize.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import { isAboutFiles } from "../../../../conf/collect/entry.ts";
 import { readEntries } from "../../../../conf/collect/parse-config.ts";
 import { VOLUME_FEATURE } from "../../../../conf/diagnostics/agent-status.ts";
@@ -50,7 +50,7 @@ export function chooseEstimates(affected: readonly AffectedHost[], sample: Sampl
       return mergeLists(raw, shownVariables(host.status)).entries;
     };
     return differences(merged(host.lists.before), merged(host.lists.after)).map(({ name, ...change }) =>
-      getOrCompute(entries, name, () => ({ ...change, hosts: [], busiest: [], asked: [] })),
+      entries.getOrInsertComputed(name, () => ({ ...change, hosts: [], busiest: [], asked: [] })),
     );
   };
   // Hosts with the same lists and rules share a verdict.
@@ -58,7 +58,8 @@ export function chooseEstimates(affected: readonly AffectedHost[], sample: Sampl
   const accepting = spreadOut(
     affected.filter(({ hasBadKey, verdict }) => !hasBadKey && verdict.refusals.length === 0),
   );
-  const changedOn = (host: AffectedHost) => getOrCompute(byVerdict, host.verdict, () => changesOf(host));
+  const changedOn = (host: AffectedHost) =>
+    byVerdict.getOrInsertComputed(host.verdict, () => changesOf(host));
   for (const host of accepting) for (const { hosts } of changedOn(host)) hosts.push(host);
   const busiest = new Set([...new Set(entries.values().flatMap(busiestHosts))].slice(0, sample.hostsMax / 2));
   const byHost = new Map<AffectedHost, readonly ChangedEntry[]>();

@@ -1,5 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
-
 /** A program may remove a link and create it again. No other entry may take its logs in between. */
 const KEEP_MISSING_MS = 10_000;
 
@@ -34,7 +32,7 @@ export class KnownLinks {
 
   /** Sets the real path of each of an entry's paths. Returns each group that gains or loses a path, including that path. */
   set(entry: string, realPaths: ReadonlyMap<string, string>, monotonicMs: number): readonly AliasGroup[] {
-    const seenAtMs = getOrCompute(this.#seenAtMs, entry, () => new Map<string, number>());
+    const seenAtMs = this.#seenAtMs.getOrInsertComputed(entry, () => new Map<string, number>());
     const changed: AliasGroup[] = [];
     for (const [path, real] of realPaths) {
       const before = this.#links.get(path);
@@ -79,7 +77,7 @@ export class KnownLinks {
   #link(path: string, link: Link): AliasGroup {
     this.#links.set(path, link);
     this.#version += 1;
-    getOrCompute(this.#linkedPaths, link.real, () => new Set()).add(path);
+    this.#linkedPaths.getOrInsertComputed(link.real, () => new Set()).add(path);
     return this.groupOf(path);
   }
 

@@ -2,7 +2,6 @@
 // It is pure: scan/name-evidence.ts compares it with the disk.
 
 import { basename, dirname, join } from "node:path";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import {
   formerPaths,
   isCompressedName,
@@ -255,7 +254,7 @@ export class NameLog {
     }
     const followed = files.filter(({ state }) => state === "named");
     if (followed.length > 0) this.#renames.set(cookie, { from, files: followed });
-    for (const file of followed) getOrCompute(this.#departed, file.logPath, () => new Set()).add(file);
+    for (const file of followed) this.#departed.getOrInsertComputed(file.logPath, () => new Set()).add(file);
     for (const file of files) {
       this.loseTrack(file);
       file.lastEvent = this.events;

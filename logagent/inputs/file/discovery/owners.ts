@@ -1,5 +1,4 @@
 import { basename, dirname, resolve } from "node:path";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny, mayMatchIn } from "../../../../base/patterns/glob.ts";
 import {
   activePathsAbove,
@@ -242,7 +241,7 @@ export class PathOwners {
   /** The patterns of an entry, whether it is in the config or not. */
   globsOf(path: string): readonly Glob[] {
     if (this.#patterns.size >= PATTERNS_MAX && !this.#patterns.has(path)) this.#patterns.clear();
-    return getOrCompute(this.#patterns, path, compileGlob);
+    return this.#patterns.getOrInsertComputed(path, compileGlob);
   }
 
   /** Whether an entry's patterns match any known path of a file, even if the entry does not own it. */

@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { Glob } from "../../../../base/patterns/glob.ts";
 
 /**
@@ -13,7 +12,7 @@ export class PatternIndex<Value> {
 
   add(globs: readonly Glob[], value: Value): void {
     for (const prefix of new Set(globs.map(({ literalPrefix }) => literalPrefix)))
-      getOrCompute(this.#byPrefix, prefix, () => []).push(value);
+      this.#byPrefix.getOrInsertComputed(prefix, () => []).push(value);
     this.#prefixes = undefined;
   }
 

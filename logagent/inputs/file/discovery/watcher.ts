@@ -2,7 +2,6 @@ import { basename, dirname } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, openInotify } from "../../../files/inotify.ts";
 import { watchMounts } from "../../../files/mount-events.ts";
 import type { MountTable } from "../../../files/mounts.ts";
@@ -159,7 +158,7 @@ export class Watcher {
    * had too is not read again, so its changes need `recheck()`.
    */
   watch(target: HintTarget, wanted: readonly ReadonlySet<string>[]): void {
-    const subscription = getOrCompute(this.#ofTarget, target, newSubscription);
+    const subscription = this.#ofTarget.getOrInsertComputed(target, newSubscription);
     const { paths, unchecked, wanted: before } = subscription;
     subscription.wanted = wanted;
     if (wanted !== before)
@@ -222,7 +221,7 @@ export class Watcher {
   }
 
   #join(target: HintTarget, path: string): Folder {
-    const folder = getOrCompute(this.#folders, path, () => ({ path, targets: new Set<HintTarget>() }));
+    const folder = this.#folders.getOrInsertComputed(path, () => ({ path, targets: new Set<HintTarget>() }));
     folder.targets.add(target);
     const subscription = this.#ofTarget.get(target);
     subscription?.paths.add(path);
@@ -253,7 +252,7 @@ export class Watcher {
     if (watch === "exhausted") this.files.makeRoom();
     if (typeof watch === "string") return false;
     folder.watch = watch;
-    getOrCompute(this.#foldersOf, watch, () => new Set()).add(folder);
+    this.#foldersOf.getOrInsertComputed(watch, () => new Set()).add(folder);
     this.#watchAbove(folder);
     if (folder.targets.size > 1) notify(folder, { kind: "names", path: folder.path });
     return true;
@@ -268,7 +267,7 @@ export class Watcher {
       const watch = this.#inotify?.watchMove(path, { isParent: path === dirname(folder.path) });
       if (typeof watch !== "number") continue;
       folder.above.push(watch);
-      getOrCompute(this.#foldersBelow, watch, () => new Set()).add(folder);
+      this.#foldersBelow.getOrInsertComputed(watch, () => new Set()).add(folder);
     }
   }
 
@@ -284,7 +283,7 @@ export class Watcher {
   #watchFile(fd: number, ended: () => void): Started {
     const watch = this.#inotify?.watchOnce(fd) ?? "failed";
     if (typeof watch === "string") return watch;
-    getOrCompute(this.#filesOf, watch, () => new Set()).add(ended);
+    this.#filesOf.getOrInsertComputed(watch, () => new Set()).add(ended);
     return { close: () => this.#release(this.#filesOf, watch, ended) };
   }
 

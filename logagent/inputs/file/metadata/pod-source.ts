@@ -1,5 +1,5 @@
 import type { Clock } from "../../../../base/async/clock.ts";
-import { getOrCompute, memoize, setNewest } from "../../../../base/memoize.ts";
+import { memoize, setNewest } from "../../../../base/memoize.ts";
 import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
 import { compileSelector } from "../../../../conf/collect/label-selector.ts";
 import {
@@ -121,10 +121,10 @@ export class PodSource implements MetadataSource {
       };
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
-    const byInstance = getOrCompute(this.#known, cached, () => new Map());
+    const byInstance = this.#known.getOrInsertComputed(cached, () => new Map());
     // The container may have exited before a scan found its log.
     if (!byInstance.has(instance) && this.#options.volumes !== true) cache?.noteFinalLogs(cached.pod);
-    const found = getOrCompute(byInstance, instance, () => this.#describe(cached, where));
+    const found = byInstance.getOrInsertComputed(instance, () => this.#describe(cached, where));
     if (found === "excluded") return found;
     const lacksStatus = this.#options.status && instanceOf(cached.pod, where) === "pending";
     // All are evaluated, so that their timeouts run concurrently.
@@ -200,7 +200,7 @@ export class PodSource implements MetadataSource {
   #isWithinTimeout(logId: string): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#askedAtMs.size >= UNKNOWN_PODS_MAX && !this.#askedAtMs.has(logId)) this.#askedAtMs.clear();
-    const askedAtMs = getOrCompute(this.#askedAtMs, logId, () => nowMs);
+    const askedAtMs = this.#askedAtMs.getOrInsertComputed(logId, () => nowMs);
     // During a long outage, new pods get no time at all.
     const sinceMs = Math.min(askedAtMs, this.#cache?.podWatch.failure?.sinceMs ?? nowMs);
     return nowMs - sinceMs < this.#options.timeoutMs;
@@ -264,7 +264,7 @@ export class PodSource implements MetadataSource {
   }
 
   #withoutFiltersOn(kind: RelatedKind, rules: FileEntry): FileEntry {
-    return getOrCompute(this.#withoutFilters[kind], rules, () =>
+    return this.#withoutFilters[kind].getOrInsertComputed(rules, () =>
       withoutMetadataFilters(rules, (name) => name.startsWith(relatedLabels(kind))),
     );
   }
@@ -281,7 +281,7 @@ export class PodSource implements MetadataSource {
       return rules;
     }
     const { target, keepLine, omitUnparsed } = this.#entry.parse ?? {};
-    return getOrCompute(this.#hinted, JSON.stringify({ name, multiline: rules.multiline }), () => ({
+    return this.#hinted.getOrInsertComputed(JSON.stringify({ name, multiline: rules.multiline }), () => ({
       ...rules,
       parse: { omitUnparsed, ...parsers.byName[name], target, keepLine },
     }));
@@ -309,7 +309,7 @@ export class PodSource implements MetadataSource {
       return data === undefined ? [] : [[field, field === "parse" ? data.parse : data.multiline] as const];
     });
     if (fields.length === 0) return this.#entry;
-    return getOrCompute(this.#hinted, JSON.stringify(fields), () => ({
+    return this.#hinted.getOrInsertComputed(JSON.stringify(fields), () => ({
       ...this.#entry,
       ...Object.fromEntries(fields),
     }));

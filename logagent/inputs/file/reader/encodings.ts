@@ -1,5 +1,4 @@
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { UTF_16 } from "../../../../conf/collect/encodings.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
@@ -93,9 +92,8 @@ export class FileEncodings {
   }
 
   #pipelineWith(rules: FileEntry, encoding: string): LinePipeline {
-    const byEncoding = getOrCompute(this.#pipelines, rules, () => new Map<string, LinePipeline>());
-    return getOrCompute(
-      byEncoding,
+    const byEncoding = this.#pipelines.getOrInsertComputed(rules, () => new Map<string, LinePipeline>());
+    return byEncoding.getOrInsertComputed(
       encoding,
       () =>
         new LinePipeline(

@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { holdsWatermark, type Problem } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
@@ -56,7 +55,9 @@ export class FileWatermark {
         ? WHOLE
         : Math.max(knownSize(stream, this.#streams), stream.sentTo);
       if (stream.checkpoint !== undefined && !this.#hasReached(stream, end))
-        getOrCompute(this.#pending, stream.checkpoint, () => new PendingEnds<number>()).add(passed, end);
+        this.#pending
+          .getOrInsertComputed(stream.checkpoint, () => new PendingEnds<number>())
+          .add(passed, end);
     }
     this.#waiting = waiting;
     this.scanned = barrier;

@@ -1,7 +1,6 @@
 // A file can grow before all of its data is there: an NFS client writes its pages back in any order, and so do programs
 // that use pwrite(2) from several threads. Until then, the missing range reads as a hole.
 
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { findHole, type Hole, isZeros } from "../../../files/holes.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -17,7 +16,7 @@ const PROBE_BYTES = 512;
 const ofStreams = new WeakMap<Checkpoint, LateFills>();
 
 export function lateFillsOf(checkpoint: Checkpoint): LateFills {
-  return getOrCompute(ofStreams, checkpoint, () => new LateFills());
+  return ofStreams.getOrInsertComputed(checkpoint, () => new LateFills());
 }
 
 /** Whether the file has a hole that is not old enough to be skipped. `nowMs` is monotonic. */

@@ -1,6 +1,5 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import {
   type Content,
   contentOf,
@@ -195,7 +194,9 @@ async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: 
       const rest = bytes.subarray(end);
       const isLarge = rest.byteLength > SMALL_CHUNK_BYTES && file.failedReads === 0;
       got = await (isLarge
-        ? getOrCompute(largeReads, file, () => new LargeReads(clock)).read(file.fd, rest, position + end)
+        ? largeReads
+            .getOrInsertComputed(file, () => new LargeReads(clock))
+            .read(file.fd, rest, position + end)
         : readOnce(file, rest, position + end));
       end += got;
     }

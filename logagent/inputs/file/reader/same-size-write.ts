@@ -1,7 +1,6 @@
 // `job > app.log` with the same output as last time changes only the mtime. So does `touch`, which must not resend a log.
 // The agent reports a possible loss for both, unless the file's watches show which it was.
 
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { isNetwork } from "../../../files/mounts.ts";
 import { type NamedFile, wasRenamed } from "../../../files/times.ts";
@@ -36,7 +35,7 @@ export function checkPolledWrite(file: OpenFile, nowMs: number, streams: Streams
     !awaitsFill(file, nowMs) &&
     !isTouch()
   ) {
-    if (nowMs - getOrCompute(unsettledSinceMs, checkpoint, () => nowMs) < WRITE_TAKES_MS) {
+    if (nowMs - unsettledSinceMs.getOrInsertComputed(checkpoint, () => nowMs) < WRITE_TAKES_MS) {
       file.recheck();
       return undefined;
     }

@@ -1,6 +1,5 @@
 import { hasOffset } from "../../../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import {
   limitsDroppedBytes,
   type RateLimitOptions,
@@ -92,7 +91,7 @@ export class Throttle {
     const bound = this.#boundOf(shipment);
     const isSkipping = () =>
       hasOffset(deps.checkpoints.skips.aheadOf(streamIdOf(checkpoint)) ?? [], cursor.offset);
-    const account = getOrCompute(this.#accounts, stream.path, () => new Account());
+    const account = this.#accounts.getOrInsertComputed(stream.path, () => new Account());
     const isHeld = !isSkipping() && queue.isHolding(account);
     if (isHeld) {
       this.#held.add(shipment);
@@ -191,8 +190,7 @@ export class Throttle {
   }
 
   #boundOf({ stream: { path }, checkpoint }: Shipment): BacklogBound {
-    const bound = getOrCompute(
-      this.#bounds,
+    const bound = this.#bounds.getOrInsertComputed(
       path,
       () => boundsOfStreams.get(checkpoint) ?? new BacklogBound(),
     );
@@ -206,7 +204,10 @@ export class Throttle {
       for (const [key, { limit }] of this.#queues) if (limit.isIdle(nowMs)) this.#queues.delete(key);
       this.#sweepAtSize = Math.max(QUEUES_KEPT, 2 * this.#queues.size);
     }
-    return getOrCompute(this.#queues, this.#keyOf(shipment), () => new FairQueue(this.#options, this.#clock));
+    return this.#queues.getOrInsertComputed(
+      this.#keyOf(shipment),
+      () => new FairQueue(this.#options, this.#clock),
+    );
   }
 
   /** A file is limited by the path of its log, so rotation gives it no new allowance. */

@@ -4,7 +4,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { WriterCheck } from "../../../files/leases.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { mayExist, statOf } from "../../../files/stat.ts";
@@ -84,7 +83,7 @@ export class LateWrites {
       logger: deps.logger,
       openInotify: deps.openInotify,
       onLostWrite: ({ id, entry, path }) =>
-        this.#reportWrite(getOrCompute(this.#watched, id, () => ({ id, entry, path }))),
+        this.#reportWrite(this.#watched.getOrInsertComputed(id, () => ({ id, entry, path }))),
       onClose: ({ id }) => this.#writerGone(id),
     });
   }
@@ -119,7 +118,7 @@ export class LateWrites {
   suspect(checkpoint: Checkpoint): void {
     const { id, entry, path } = checkpoint;
     this.#report(
-      getOrCompute(this.#suspected, checkpoint, () => ({ id, entry, path })),
+      this.#suspected.getOrInsertComputed(checkpoint, () => ({ id, entry, path })),
       {
         kind: "searched",
         isAtPath: false,

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { getOrCompute, memoize } from "../../../../base/memoize.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   ARCHIVE_FOLDER,
   changingPartOf,
@@ -135,7 +135,7 @@ export class DirectoryView {
 
   async names(folder: string): Promise<NameIndex> {
     const { clock } = this.#context.deps;
-    return await getOrCompute(indexes, await this.list(folder), (listing) =>
+    return await indexes.getOrInsertComputed(await this.list(folder), (listing) =>
       indexNames(listing, new TimeSlice(clock)),
     );
   }
@@ -144,7 +144,7 @@ export class DirectoryView {
     const listing = await this.list(folder);
     const group = () =>
       Map.groupBy(listing.files.entries().map(toListedFile), ({ path }) => changingPartOf(path).template);
-    return getOrCompute(templateIndexes, listing, group).get(template) ?? [];
+    return templateIndexes.getOrInsertComputed(listing, group).get(template) ?? [];
   }
 
   #asDeclared(path: string, logPath: string): NameMatch | undefined {
@@ -219,7 +219,7 @@ async function indexNames({ files, vanished = [] }: DirectoryListing, slice: Tim
       for (const name of [...parseRotatedName(path), ...parseUnsuffixedName(path)]) {
         const match = { path, identity, name };
         for (const key of new Set([name.original, name.wildcard]))
-          getOrCompute(byLog, key, () => []).push(match);
+          byLog.getOrInsertComputed(key, () => []).push(match);
       }
     }
   }

@@ -1,7 +1,7 @@
 // Searches for rotated files that are not named after their log. These run after the search by name.
 
 import { basename, dirname, join } from "node:path";
-import { getOrCompute, memoize } from "../../../../base/memoize.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import { compileGlob, escapeGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
@@ -60,7 +60,7 @@ export async function findOtherArchives(search: CandidateSearch, searched: reado
     if (path !== context.entry.path && !folders.has(dirname(path))) folders.set(dirname(path), []);
     if (orphans.length === 0) continue;
     for (const folder of await view.foldersFor(path, orphans))
-      getOrCompute(folders, folder, () => []).push(path);
+      folders.getOrInsertComputed(folder, () => []).push(path);
   }
   for (const [folder, orphanPaths] of folders) {
     const isConsistent = await findCompressedIn(folder, search, { hasOrphans: orphanPaths.length > 0 });
@@ -142,7 +142,7 @@ export class LearnedNames {
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
     const { path: logPath } = facts;
     for (const [example = ""] of Map.groupBy(this.#examplesOf(facts), templateOfPath).values()) {
-      const files = await getOrCompute(this.#newFiles, templateOfPath(example), () =>
+      const files = await this.#newFiles.getOrInsertComputed(templateOfPath(example), () =>
         this.#newFilesLike(example, logPath),
       );
       const suffix = keptSuffix(example, logPath);

@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { PatternIndex } from "../discovery/pattern-index.ts";
@@ -57,9 +56,9 @@ export class CoveredSince {
       this.#appliedBefore.size === 0
         ? []
         : [
-            ...getOrCompute(indexes, this.#appliedBefore, (applied) => indexOf(applied, deps.owners)).besides(
-              deps.owners.globsOf(patterns.path),
-            ),
+            ...indexes
+              .getOrInsertComputed(this.#appliedBefore, (applied) => indexOf(applied, deps.owners))
+              .besides(deps.owners.globsOf(patterns.path)),
           ];
     this.#appliedBefore = NONE;
     return this.#predecessors;

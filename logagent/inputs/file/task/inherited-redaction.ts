@@ -1,7 +1,6 @@
 // A catch-all entry also matches `pay.log.1`, and `releases/7/log/pay.log` before and after `current` points there. Neither a name nor a
 // link proves that such a file is an earlier entry's log, so the catch-all ships it. But it applies that entry's redaction too.
 
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Redaction } from "../../../../conf/collect/redaction.ts";
 import type { PathOwners } from "../discovery/owners.ts";
@@ -31,11 +30,17 @@ export class InheritedRedaction {
     const version = owners.versionFor(this.#entry.path);
     if (version !== this.#ownersVersion || this.#byPath.size >= PATHS_MAX) this.#byPath.clear();
     this.#ownersVersion = version;
-    const inherited = getOrCompute(this.#byPath, path, () => this.#find(path));
+    const inherited = this.#byPath.getOrInsertComputed(path, () => this.#find(path));
     if (inherited.length === 0) return rules;
-    const variants = getOrCompute(this.#variants, rules, () => new Map<readonly Redaction[], FileEntry>());
+    const variants = this.#variants.getOrInsertComputed(
+      rules,
+      () => new Map<readonly Redaction[], FileEntry>(),
+    );
     // The entry's own rules keep their indexes, by which their matches are counted.
-    return getOrCompute(variants, inherited, () => ({ ...rules, redact: [...rules.redact, ...inherited] }));
+    return variants.getOrInsertComputed(inherited, () => ({
+      ...rules,
+      redact: [...rules.redact, ...inherited],
+    }));
   }
 
   #find(path: string): readonly Redaction[] {
@@ -44,6 +49,6 @@ export class InheritedRedaction {
       others.flatMap(({ redact = [] }) => redact).map((rule) => [JSON.stringify(rule), rule]),
     );
     for (const rule of this.#entry.redact) byText.delete(JSON.stringify(rule));
-    return getOrCompute(this.#lists, [...byText.keys()].join(), () => [...byText.values()]);
+    return this.#lists.getOrInsertComputed([...byText.keys()].join(), () => [...byText.values()]);
   }
 }

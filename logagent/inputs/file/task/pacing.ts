@@ -2,7 +2,6 @@ import { lstatSync } from "node:fs";
 import { dirname } from "node:path";
 import { nextMultiple } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { type ContainerFormat, containerFormat } from "../../../../conf/collect/containers.ts";
 import type { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
@@ -167,7 +166,7 @@ export class Pacing {
     if (nowMs >= this.#warnedUntilMs || this.isSilent(file, nowMs)) return false;
     const atMs = this.#warnings.get(dirname(file.stream.logPath))?.atMs ?? Number.NEGATIVE_INFINITY;
     if (nowMs - atMs >= COPY_WARNING_MS || atMs - file.openedAtMs < JUST_OPENED_MS) return false;
-    return !getOrCompute(this.#isLinked, file, isLinked);
+    return !this.#isLinked.getOrInsertComputed(file, isLinked);
   }
 }
 

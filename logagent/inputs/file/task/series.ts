@@ -1,5 +1,4 @@
 import { basename, dirname } from "node:path";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { compareSuffixes, FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -73,7 +72,7 @@ export class Series {
     const key = `${topic} ${series}`;
     const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
     this.#members.set(file, member);
-    getOrCompute(this.#byKey, key, () => new Set()).add(member);
+    this.#byKey.getOrInsertComputed(key, () => new Set()).add(member);
     this.#opened.add(member);
   }
 

@@ -1,6 +1,5 @@
 import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import { possibleFormerPaths } from "../../../../base/patterns/rotated-names.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
@@ -277,7 +276,7 @@ export class Streams {
 
   /** Adds a stream. The caller must insert it into its path. */
   add({ checkpoint, key, logPath }: Pick<Stream, "checkpoint" | "key" | "logPath">): Stream {
-    const path = getOrCompute(this.#paths, logPath, () => new LogPath(logPath));
+    const path = this.#paths.getOrInsertComputed(logPath, () => new LogPath(logPath));
     const stream = new Stream({ checkpoint, path, key }, this.context.deps.clock.monotonicMs());
     this.#all.add(stream);
     if (checkpoint === undefined) this.#byFile.set(key, stream);

@@ -9,7 +9,6 @@ import { Wakeable } from "../../../../base/async/wakeable.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { apiClient } from "../../../../base/kubernetes/api-client.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { type PodPath, splitLogId } from "../../../files/pod-path.ts";
 import { realPathOf } from "../../../files/stat.ts";
@@ -321,7 +320,11 @@ export class PodVolumes implements LinkedVolumes {
     const { clock, config } = this.#deps;
     const { logId } = cached.pod;
     const key = `${logId}/${claim}`;
-    const request = getOrCompute(this.#claims, key, () => ({ logId, isPending: false, failure: undefined }));
+    const request = this.#claims.getOrInsertComputed(key, () => ({
+      logId,
+      isPending: false,
+      failure: undefined,
+    }));
     const ask = async () => {
       request.isPending = true;
       try {
@@ -384,7 +387,7 @@ export class PodVolumes implements LinkedVolumes {
     if (cached === undefined || state === "exited") return true;
     if (state !== "stopping" && cached.deletedAtMs === undefined) return false;
     const nowMs = this.#deps.clock.monotonicMs();
-    return nowMs - getOrCompute(this.#stoppingSinceMs, cached.pod.logId, () => nowMs) >= STOPPING_MS;
+    return nowMs - this.#stoppingSinceMs.getOrInsertComputed(cached.pod.logId, () => nowMs) >= STOPPING_MS;
   }
 
   /** The mounts of all cached pods, by folder name. Those of claims whose volumes are unknown have none. */
@@ -437,7 +440,7 @@ export class PodVolumes implements LinkedVolumes {
   }
 
   #selectionOf(entry: OwnerConfig): Selection {
-    return getOrCompute(this.#selections, entry, selectionOf);
+    return this.#selections.getOrInsertComputed(entry, selectionOf);
   }
 
   /** A pod that has not started has no volumes yet. A selector names pods that are expected to have the files. */

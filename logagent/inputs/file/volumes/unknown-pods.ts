@@ -3,7 +3,6 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { splitLogId } from "../../../files/pod-path.ts";
 import type { InputDeps } from "../../input.ts";
@@ -59,7 +58,10 @@ export class UnknownPods {
         (volume) => "root" in findVolume({ uid, kind: "claim", volume, subPath: "" }, host),
       );
       if (mounted.length > 0) {
-        const pod = getOrCompute(this.#pods, uid, () => ({ sinceMs: nowMs, volumes: new Set<string>() }));
+        const pod = this.#pods.getOrInsertComputed(uid, () => ({
+          sinceMs: nowMs,
+          volumes: new Set<string>(),
+        }));
         for (const volume of mounted) pod.volumes.add(volume);
         podWatch.expectEventSince(pod.sinceMs);
       } else if (podWatch.failure === undefined) {

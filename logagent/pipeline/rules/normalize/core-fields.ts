@@ -1,5 +1,4 @@
 // The one place that finds a record's message, level, trace ID and span ID, for the schemas and for conditions.
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { FieldRules } from "../../../../conf/collect/field-rules.ts";
 import { LEVELS } from "../../../../conf/collect/levels.ts";
 import { type CoreField, coreSources, TRACE_CONTEXTS } from "../../../../conf/collect/normalized-names.ts";
@@ -65,7 +64,7 @@ export class LevelCandidates implements Candidates {
     const isGelf = has("short_message");
     this.#sources = fields.map(({ name, index }) => {
       const scale = SCALE_BY_NAME.get(name) ?? (isGelf ? "syslog" : "pino");
-      return { index, reader: getOrCompute(readers, scale, () => new LevelReader(scale, rules)) };
+      return { index, reader: readers.getOrInsertComputed(scale, () => new LevelReader(scale, rules)) };
     });
     this.#isImplied = isSerilog && fields.length === 0;
     this.names = isSerilog ? ["@l"] : fields.map(({ name }) => name);
@@ -99,7 +98,7 @@ export function compileLevelNumber(rules: FieldRules): (record: LogRecord) => nu
   return (record) => {
     const { fields, message } = record;
     if (fields !== undefined) {
-      const candidates = getOrCompute(byShape, fields.shape, candidatesOf);
+      const candidates = byShape.getOrInsertComputed(fields.shape, candidatesOf);
       if (candidates.find(record, fields) !== -1) return candidates.level.number;
     }
     return SEVERITY_NUMBERS[message?.attributes.priority ?? -1] ?? 0;

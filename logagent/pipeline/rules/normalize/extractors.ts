@@ -1,5 +1,4 @@
 // Takes the part of a parsed value that a schema wants. The common cases work on the bytes, and allocate nothing.
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { Extraction } from "../../../../conf/collect/normalized-names.ts";
 import { Text } from "../../encode/byte-writer.ts";
 import { type Fields, JSON_STRING, JSON_VALUE, STRING } from "../../parse/fields.ts";
@@ -42,7 +41,7 @@ export class Extract {
   readonly #extractor: Extractor;
 
   constructor(field: Shape, extractor: Extractor, role: string) {
-    this.text = getOrCompute(sharedTexts, role, () => new Text());
+    this.text = sharedTexts.getOrInsertComputed(role, () => new Text());
     this.field = field;
     this.#extractor = extractor;
   }

@@ -1,7 +1,6 @@
 // The invariants of records: the promises of docs/guides/filter-and-redact.md, parse.md, volume.md and verify.md. oracle.ts shows that
 // every byte passes through a delivery or is reported. These show what became of each event in those deliveries.
 import { isDeepStrictEqual } from "node:util";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import { findException } from "../exceptions.ts";
@@ -67,12 +66,12 @@ export class RecordOracle {
     this.#hadLimit ||= entry.rules?.limit === true;
     const events = this.#wholeEvents(delivery);
     for (const event of this.#eventsTouchedBy(delivery)) {
-      const paths = getOrCompute(this.#paths, event, () => new Set()).add(delivery.file.path);
+      const paths = this.#paths.getOrInsertComputed(event, () => new Set()).add(delivery.file.path);
       if (!events.includes(event) || this.#isSplitByMask(event, delivery, entry)) this.#torn.add(event);
       if (this.#torn.has(event) || this.#reads.has(event))
         for (const path of paths) this.#doubtfulPaths.add(path);
     }
-    for (const event of events) getOrCompute(this.#reads, event, () => []).push(entry);
+    for (const event of events) this.#reads.getOrInsertComputed(event, () => []).push(entry);
     this.#checkMasked(delivery.records, entry);
     for (const { event, disposition } of this.#dispositionsIn(delivery, entry)) {
       const isAllowed = disposition !== "withheld" || this.#hadLimit || mayBeSampled(event, entry);
