@@ -30,7 +30,7 @@ export async function ensureLocked(name: string, source = root): Promise<string>
 export async function ensurePackers(): Promise<{ readonly nfpm: string; readonly xz: string }> {
   const folder = await ensureDependency("nfpm", NFPM_RECIPE, (target) => {
     if (!onPath("go"))
-      throw new DependencyError("Cannot build nfpm: go is not on the PATH. Install Go 1.24 or newer.");
+      throw new DependencyError("Cannot build nfpm: go is not on the PATH. Install Go 1.27 or newer.");
     return runWithProgress(
       "nfpm: building it with Go",
       "go",

@@ -40,7 +40,7 @@ for (const name of positionals)
 if (!values.running) {
   before(async () => {
     const kafka = await ensureKafka();
-    assert.ok(kafka.kind === "jars", "The node needs Kafka's jars: install Java 17 and Maven");
+    assert.ok(kafka.kind === "jars", "The node needs Kafka's jars: install Java 25 and Maven");
     process.env.KAFKA_LIBS = kafka.folder;
     // `down` removes the node of an interrupted run.
     for (const step of ["down", "images", "up", "load"]) await succeed(NODE_SCRIPT, [step]);

@@ -33,5 +33,5 @@ async function missingPrerequisite(): Promise<string | undefined> {
   if (spawnSync("setfacl", ["--version"]).status !== 0) return "needs setfacl. Install the package acl";
   return (await ensureKafka()).kind === "jars"
     ? undefined
-    : "runs Kafka's own tools. Install Java 17 and Maven";
+    : "runs Kafka's own tools. Install Java 25 and Maven";
 }

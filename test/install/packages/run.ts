@@ -18,7 +18,7 @@ try {
     throw new DependencyError("node test/install/packages/run.ts boots systems, and only root may do that.");
   if ((await ensureKafka()).kind !== "jars")
     throw new DependencyError(
-      "node test/install/packages/run.ts starts Kafka in a network of its own. Install Java 17 and Maven.",
+      "node test/install/packages/run.ts starts Kafka in a network of its own. Install Java 25 and Maven.",
     );
   await ensureDebianRoot();
   await ensureDebianRoot("debian-ansible");

@@ -12,7 +12,7 @@ export async function ensureH2spec(): Promise<string> {
   const recipe = path.join(import.meta.dirname, "recipes/h2spec");
   const folder = await ensureDependency("h2spec", recipe, (target) => {
     if (!onPath("go"))
-      throw new DependencyError("h2spec cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
+      throw new DependencyError("h2spec cannot be built: go is not on the PATH. Install Go 1.27 or newer.");
     const args = [
       ...GO_BUILD_UNOPTIMIZED.args,
       "-o",

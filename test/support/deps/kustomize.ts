@@ -13,7 +13,7 @@ export async function ensureKustomize(): Promise<string> {
   const folder = await ensureDependency("kustomize", recipe, (target) => {
     if (!onPath("go"))
       throw new DependencyError(
-        "kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.",
+        "kustomize cannot be built: go is not on the PATH. Install Go 1.27 or newer.",
       );
     const args = [
       ...GO_BUILD_UNOPTIMIZED.args,

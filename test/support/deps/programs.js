@@ -24,7 +24,7 @@ const ETCD_VERSION = "3.7.3";
 const RAFT_VERSION = "3.7.0";
 const KAFKA_IMAGE = `apache/kafka:${KAFKA_VERSION}`;
 const ETCD_IMAGE = `quay.io/coreos/etcd:v${ETCD_VERSION}`;
-const GO_IMAGE = "golang:1.26";
+const GO_IMAGE = "golang:1.27";
 const ETCD_PROGRAMS = { etcd: "server", etcdctl: "etcdctl", etcdutl: "etcdutl" };
 /** Also the name of its folder in Go's module cache. */
 const RAFT_MODULE = `go.etcd.io/raft/v3@v${RAFT_VERSION}`;
@@ -34,7 +34,7 @@ const recipes = path.join(root, "test/support/deps/recipes");
 
 /**
  * @typedef {{ kind: "jars", folder: string } | { kind: "image", image: string }} KafkaDistribution
- *   `folder` holds the broker's jars, for a Java 17; `image` is for `docker run`.
+ *   `folder` holds the broker's jars, for a Java 25; `image` is for `docker run`.
  */
 
 /**
@@ -61,13 +61,13 @@ export async function ensureKafka() {
   }
   throw new DependencyError(
     `Kafka cannot be fetched: ${java ? "mvn" : "java"} is not on the PATH. ` +
-      "Install Java 17 and Maven 3.6 or newer, or Docker, or set KAFKA_BROKERS to the address of a broker of yours.",
+      "Install Java 25 and Maven 3.10, or Docker, or set KAFKA_BROKERS to the address of a broker of yours.",
   );
 }
 
 /**
  * The oldest supported broker, with its ZooKeeper. Apache publishes no image of it.
- * @returns {Promise<string>} the folder that holds the jars of both, for a Java 17
+ * @returns {Promise<string>} the folder that holds the jars of both, for a Java 25
  * @throws {DependencyError}
  */
 export async function ensureOldestKafka() {
@@ -76,7 +76,7 @@ export async function ensureOldestKafka() {
   if (onPath("java") && (built !== undefined || onPath("mvn")))
     return ensureJars(OLDEST_KAFKA_VERSION, recipe);
   throw new DependencyError(
-    `Kafka ${OLDEST_KAFKA_VERSION} is unavailable: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 17 and Maven 3.6 or newer.`,
+    `Kafka ${OLDEST_KAFKA_VERSION} is unavailable: ${onPath("java") ? "mvn" : "java"} is not on the PATH. Install Java 25 and Maven 3.10.`,
   );
 }
 
@@ -118,7 +118,7 @@ export async function ensureEtcd() {
   if (process.platform === "linux" && onPath("docker"))
     return ensureDependency(name, recipe, copyEtcdFromImage);
   throw new DependencyError(
-    "etcd cannot be built: go is not on the PATH. Install Go 1.24 or newer (it fetches the release that etcd needs), or Docker.",
+    "etcd cannot be built: go is not on the PATH. Install Go 1.27 or newer (it fetches the release that etcd needs), or Docker.",
   );
 }
 
@@ -182,7 +182,7 @@ export async function ensureRaftScripts() {
   if (onPath("go")) return ensureDependency(name, recipe, (target) => copyRaftScripts(recipe, target));
   if (onPath("docker")) return ensureDependency(name, recipe, copyRaftScriptsFromImage);
   throw new DependencyError(
-    `The test scripts of etcd-io/raft ${RAFT_VERSION} cannot be fetched: go is not on the PATH. Install Go 1.24 or newer, or Docker.`,
+    `The test scripts of etcd-io/raft ${RAFT_VERSION} cannot be fetched: go is not on the PATH. Install Go 1.27 or newer, or Docker.`,
   );
 }
 

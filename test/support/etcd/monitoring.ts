@@ -63,7 +63,7 @@ export async function promtoolProgram(): Promise<string> {
 async function renderMixin(recipe: string, target: string): Promise<void> {
   if (!onPath("go"))
     throw new DependencyError(
-      "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.26 or newer.",
+      "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.27 or newer.",
     );
   const go = { cwd: recipe, env: { ...process.env, ...GO_BUILD_UNOPTIMIZED.env, GOFLAGS: "-mod=readonly" } };
   const jsonnet = path.join(target, "jsonnet");

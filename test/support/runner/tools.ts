@@ -32,7 +32,7 @@ const TOOLS = {
     isPresent: () => succeeds("git", "rev-parse", "--is-inside-work-tree"),
     fix: "run it in a git clone, not in a source archive",
   },
-  java: program("javac", "openjdk-17-jdk-headless"),
+  java: condaProgram("javac", "openjdk=25"),
   mvn: program("mvn", "maven"),
   python3: {
     isPresent: () => succeeds("python3", "-m", "pip", "--version"),

@@ -43,7 +43,7 @@ export class JavaConsumer implements AsyncDisposable {
   /** The JVM exits when its stdin closes, so it cannot outlive this process. */
   static async start(broker: string): Promise<JavaConsumer> {
     const part = await ensureKafka();
-    if (part.kind !== "jars") throw new Error("Kafka's consumer cannot be run: install Java 17 and Maven");
+    if (part.kind !== "jars") throw new Error("Kafka's consumer cannot be run: install Java 25 and Maven");
     const flags = [...QUICK_JVM, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"];
     const child = spawn("java", [...flags, "-cp", path.join(part.folder, "*"), PROGRAM, broker]);
     await once(child, "spawn");

@@ -1,6 +1,6 @@
 module logagent.writers/file-rotatelogs
 
-go 1.24
+go 1.27.0
 
 require github.com/lestrrat-go/file-rotatelogs v2.4.0+incompatible
 

@@ -1,5 +1,5 @@
 module logagent.writers/lumberjack
 
-go 1.24
+go 1.27.0
 
 require gopkg.in/natefinch/lumberjack.v2 v2.2.1

@@ -1,7 +1,7 @@
 // go-jsonnet renders the alert rules and the dashboard of etcd. go.sum also has the checksum of the module that holds them.
 module logagent.parts/etcd-mixin
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/google/go-jsonnet/cmd/jsonnet
 
