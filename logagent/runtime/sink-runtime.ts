@@ -152,7 +152,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
         { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
         checkpoint.offset,
       ),
-    isExcused: (checkpoint) =>
+    isRestNotOwed: (checkpoint) =>
       deps.ledger
         .ofStream({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) })
         .some(
@@ -222,7 +222,7 @@ export function openSupervisor(
   parts: {
     readonly name?: string;
     readonly registry?: FileRegistry;
-    readonly isExcused?: (checkpoint: Checkpoint) => boolean;
+    readonly isRestNotOwed?: (checkpoint: Checkpoint) => boolean;
     readonly sink: TailDeps["sink"];
     readonly exactlyOnce: LazyExactlyOnce;
     readonly taps: Taps;
@@ -249,7 +249,7 @@ export function openSupervisor(
     | "watchResent"
   >,
 ): Supervisor {
-  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, isExcused, ...rest } = parts;
+  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, isRestNotOwed, ...rest } = parts;
   const { clock, wideFilesMin } = platform;
   const { checkpoints, scans } = parts;
   // A live tail shows the lines of an entry's first sink, so that it shows each line once.
@@ -261,7 +261,7 @@ export function openSupervisor(
     checkpoints,
     folders: scans.folders,
     isWatched: (one) => registry.lateWrites.rotated.isWatching(one),
-    isExcused,
+    isRestNotOwed,
     clock,
     logger,
   });

@@ -1755,3 +1755,22 @@ for (const [rename, before, after, path] of [
     );
     assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2", "3", "4"], [], []]);
   });
+
+test("the copy of a log is shipped if the log is then renamed and its entry updated", async (t) => {
+  const entries = [{ path: "b.log" }];
+  const agent = await start(t, { entries, before: "echo 1 > b.log" });
+  entries[0] = { path: "c.log" };
+  await agent.runWhileStopped(
+    "echo 2 >> b.log; sleep 0.03; cp b.log b.log.1; echo 3 > b.log; mv b.log c.log",
+  );
+  assert.deepEqual([...new Set(agent.lines())].sort(), ["1", "2", "3"]);
+});
+
+test("a catch-all's rotated file that is still written keeps its inherited rules after a restart", async (t) => {
+  const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+  const entries = [{ path: "pay.log", redact }, { path: "*" }];
+  const agent = await start(t, { entries, before: "echo password=1 > pay-2.log" });
+  await agent.run("mv pay-2.log pay-2.log.Mon");
+  await agent.restartAfter("sleep 2.1; echo password=2 >> pay-2.log.Mon");
+  assert.deepEqual(agent.lines(), ["***", "***"]);
+});

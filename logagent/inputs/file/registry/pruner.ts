@@ -20,8 +20,8 @@ interface PrunerDeps {
   readonly folders: Folders;
   /** Whether a write to a deleted file may yet need this checkpoint for its loss record. */
   readonly isWatched?: (checkpoint: Checkpoint) => boolean;
-  /** Whether the unread end of a file was no backlog when its entry was removed, so that it is not lost either. */
-  readonly isExcused?: ((checkpoint: Checkpoint) => boolean) | undefined;
+  /** Whether a file's unread bytes came after the last read of a removed entry. They are not owed, so they are not lost. */
+  readonly isRestNotOwed?: ((checkpoint: Checkpoint) => boolean) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -49,7 +49,9 @@ export function startPruning(deps: PrunerDeps): void {
         gone.push(checkpoint);
     // Some may have been seen again while the directories were listed.
     for (const checkpoint of gone.filter(isStale)) {
-      commitWithoutTask(deps, checkpoint, { kind: deps.isExcused?.(checkpoint) ? "forgotten" : "expired" });
+      commitWithoutTask(deps, checkpoint, {
+        kind: deps.isRestNotOwed?.(checkpoint) ? "forgotten" : "expired",
+      });
       logger.info({ file: checkpoint.id, path: checkpoint.path }, "pruned the checkpoint of a missing file");
     }
   });

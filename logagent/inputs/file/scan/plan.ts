@@ -7,7 +7,7 @@ import { isCopyWrittenAgain } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 
 /** A program opens its next log within this time of the rename. */
-export const REOPEN_TAKES_MS = 2_000;
+const REOPEN_TAKES_MS = 2_000;
 
 export type Action =
   /** Open it when its path's order and the limit on open files allow. */

@@ -1,15 +1,20 @@
 // A stream keeps its path when its file is renamed, as a rotation requires. But a log that is renamed permanently will be rotated under
 // its new name, and `copytruncate` never gives it a new file. The search would take each copy for a file that it has missed.
 
-import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  pathsBeforeBackup,
+  possibleFormerPaths,
+} from "../../../../base/patterns/rotated-names.ts";
+import { contentOf } from "../../../files/hash.ts";
 import { mayExist } from "../../../files/stat.ts";
-import { msOf } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { MatchedFile } from "../rotation/findings.ts";
+import { isNamedLikeRotated } from "../rotation/quick-search.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
+import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { REOPEN_TAKES_MS } from "./plan.ts";
 
 /** Gives each renamed log its new path. Call this before the task opens its files. Returns whether one waits for another task. */
 export function moveRenamedLogs(present: Iterable<MatchedFile>, streams: Streams): boolean {
@@ -32,7 +37,7 @@ export function moveRenamedLogs(present: Iterable<MatchedFile>, streams: Streams
   return isWaiting;
 }
 
-/** Undefined unless the config or the writer has followed the file to its present name. */
+/** Undefined unless an entry for the file's present name has replaced that for its former one. */
 function newPathOf(
   last: Checkpoint,
   { paths, stats }: MatchedFile,
@@ -40,12 +45,16 @@ function newPathOf(
 ): string | undefined {
   const { owners, checkpoints } = context.deps;
   const [path] = paths;
-  if (path === undefined || paths.includes(last.path) || !wasAtPath(last) || checkpoints.hasPath(path))
-    return undefined;
-  if (isCompressedName(path) || isNamedAfter(path, { log: last.path }) || mayExist(last.path))
-    return undefined;
-  const hasConfigFollowed = owners.ownerOf(last.path) === undefined;
-  const hasWriterFollowed =
-    msOf(stats.mtimeNs) > (last.leftAtMs ?? Number.POSITIVE_INFINITY) + REOPEN_TAKES_MS;
-  return hasConfigFollowed || (hasWriterFollowed && context.owns(last)) ? path : undefined;
+  if (path === undefined || owners.ownerOf(last.path) !== undefined) return undefined;
+  const isRenamed = wasAtPath(last) && !mayExist(last.path) && !checkpoints.hasPath(path);
+  const inheritsRules = owners.otherOwnersOf(context.entry.path, last.path).length > 0;
+  if (!isRenamed || inheritsRules || mayBeRotated(path, last.path)) return undefined;
+  // The copy of a file that was truncated before its rename has the former name.
+  const hasKnownBytes = context.peek({ path, stats }, ({ fd }) => continues(last, contentOf(fd)));
+  return last.offset > 0 && hasKnownBytes === true ? path : undefined;
+}
+
+function mayBeRotated(path: string, log: string): boolean {
+  const originals = [...possibleFormerPaths(path), ...pathsBeforeBackup(path)];
+  return isCompressedName(path) || isNamedLikeRotated(path) || originals.includes(log);
 }

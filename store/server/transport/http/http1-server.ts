@@ -52,7 +52,7 @@ export class Http1Server {
     this.#connections.set(socket, { client, exchanges });
     socket.once("close", () => {
       this.#connections.delete(socket);
-      // Some Node 24 releases don't close the pipelined responses queued behind the first.
+      // Some Node releases don't close the pipelined responses queued behind the first.
       for (const over of exchanges) over.abort();
     });
     if (first !== undefined) socket.pause().unshift(first);

@@ -450,7 +450,7 @@ suite("checkpoints on disk", () => {
       startPruning({
         checkpoints: store,
         folders: { list: listInodes },
-        isExcused: (one) => one === excused,
+        isRestNotOwed: (one) => one === excused,
         clock,
         logger: pino({ level: "silent" }),
       });
