@@ -106,10 +106,12 @@ suite("logagent audit", () => {
         { seen: 20, acked: 20, held: 0, lost: 0, linesDropped: 1, isClosed: false },
       );
     });
-    // A partial line is seen, and then lost by the truncation.
+    // A partial line is seen, and then lost by a truncation. A running agent would ship it from memory.
     appendFileSync(file, "four");
     await eventually(async () => assert.equal((await printed(agent)).totals.held, 4));
+    await agent.running().stop();
     truncateSync(file, 0);
+    await agent.restart();
     await eventually(async () => {
       const { totals, losses } = await printed(agent);
       assert.deepEqual([totals.seen, totals.acked, totals.lost, totals.held], [24, 20, 4, 0]);
