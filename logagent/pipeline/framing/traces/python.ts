@@ -56,6 +56,9 @@ export const PYTHON: TraceGrammar = {
     branch: "\\s+(\\||\\+[-+])",
     stack:
       "Stack \\(most recent call last\\):|(Current thread|Thread) 0x[0-9a-f]+.*\\(most recent call first\\):",
+    // Since Python 3.14, after the stacks of a fatal error.
+    native: "Current thread's C stack trace \\(most recent call first\\):",
+    nativeFrame: "  (Binary file |<(truncated rest of calls|cannot get C stack))",
     fatal: "Fatal Python error: ",
     file: '[\\s>]\\s*File ".*", line \\d+',
     chain: "During handling of the above exception|The above exception was the direct cause",
@@ -95,7 +98,8 @@ export const PYTHON: TraceGrammar = {
     stack: { file: "stack file" },
     "stack file": { file: "stack file", indented: "stack", blank: "threads?" },
     fatal: { text: "fatal", blank: "threads?", stack: "stack" },
-    "threads?": { stack: "stack" },
+    "threads?": { stack: "stack", native: "native" },
+    native: { nativeFrame: "native" },
     about: { "file indented about": "about" },
   },
 };
