@@ -47,7 +47,7 @@ jobs:
           java-version: 25
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.15"
+          python-version: ${{ matrix.part == 'interop' && '3.14' || '3.15' }} # for chdb
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import os from "node:os";
 import { before, suite, test } from "node:test";
-import { ensurePythonPackages } from "../../support/deps/language-packages.js";
+import { ensurePythonPackages, pythonOf } from "../../support/deps/language-packages.js";
 import type { ConsumedRecord } from "../../support/kafka/consume.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { assertSameLines, asText, fileOf, joined, LINES, printed } from "./lines.ts";
@@ -46,7 +46,7 @@ test("Flink reads zstd with the documented jar", async () => {
 async function clickHouseRows(topic: Topic): Promise<Row[]> {
   const order = topic.records.map(({ headers }) => headers.pos);
   const { code, stdout, stderr } = await run(
-    "python3",
+    pythonOf(here("clickhouse")),
     ["-S", here("clickhouse/fill.py"), `${order.at(-1)}`],
     {
       ...LONG_WAIT,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { ensurePythonPackages } from "../../support/deps/language-packages.js";
+import { ensurePythonPackages, pythonOf } from "../../support/deps/language-packages.js";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
@@ -34,7 +34,7 @@ test("ClickHouse fills typed columns from the four logs of the parsing guide", a
   const records = await consumeAll({ ...topic, ...LONG_WAIT, until: ({ length }) => length === 5 });
 
   const { code, stdout, stderr } = await run(
-    "python3",
+    pythonOf(here("clickhouse")),
     ["-S", here("clickhouse/fill.py"), `${records.at(-1)?.headers.pos}`],
     {
       ...LONG_WAIT,

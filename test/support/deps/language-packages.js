@@ -1,5 +1,6 @@
 // Fetches the libraries of third-party test programs with each language's package manager, pinned by a file in the
 // program's folder. Each program is cached separately, so a test fetches only what it runs.
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cp, readdir, rm } from "node:fs/promises";
 import path from "node:path";
@@ -37,8 +38,17 @@ export function ensurePythonPackages(recipe) {
   return ensureWith(["python3"], recipe, (title, target) => {
     const requirements = path.join(recipe, "requirements.txt");
     const args = ["-m", "pip", "install", "--quiet", "--require-hashes", "--no-compile", "--target", target];
-    return runWithProgress(title, "python3", [...args, "--requirement", requirements]);
+    return runWithProgress(title, pythonOf(recipe), [...args, "--requirement", requirements]);
   });
+}
+
+/**
+ * @param {string} recipe
+ * @returns {string} the interpreter, which a `.python-version` in the folder may select
+ */
+export function pythonOf(recipe) {
+  const args = ["-c", "import sys; print(sys.executable)"];
+  return execFileSync("python3", args, { cwd: recipe, encoding: "utf8" }).trim();
 }
 
 /**
