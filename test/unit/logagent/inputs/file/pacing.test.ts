@@ -13,7 +13,7 @@ import {
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
+import { TailTask } from "../../../../../logagent/inputs/file/input.ts";
 import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import { Scheduler } from "../../../../../logagent/inputs/file/scheduler.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
@@ -54,7 +54,7 @@ async function steady(options: Options = {}) {
   before?.({ fixture, log });
   const flush = new FlushSchedule(clock, intervalMs);
   const start = () =>
-    startTailTask(
+    new TailTask(
       fixture.entry({
         path: fixture.path(glob),
         ...(rotated && { rotated }),
@@ -92,6 +92,8 @@ async function steady(options: Options = {}) {
     has: (line: string) => sink.lines().includes(line),
     /** Whether a line that is written now is read long before the next flush time. */
     async readsAtOnce(withinMs = 400) {
+      // A read from the last flush time that is still under way would find the line.
+      await agent.task.source.idle();
       const line = `probe ${clock.monotonicMs()}`;
       await agent.run(STEP_MS, () => appendFileSync(log, `${line}\n`));
       await agent.run(withinMs - STEP_MS);
