@@ -52,7 +52,7 @@ mkdir /tmp/base && cd /tmp/base
 {
   printf '%s\n' 'Name: base' 'Version: 1' 'Release: 1' 'Summary: what this system has' 'License: none'
   for file in /bin/sh /usr/sbin/useradd /usr/sbin/groupadd /usr/bin/flock; do test -x $file; echo "Provides: $file"; done
-  ls /usr/lib/*-linux-gnu/{ld-linux*,lib{c,m,dl,rt,pthread,stdc++,gcc_s}.so.?} | /usr/lib/rpm/elfdeps --provides | sed 's/^/Provides: /'
+  ls /usr/lib/*-linux-gnu/{ld-linux*,lib{c,m,dl,rt,pthread,stdc++,gcc_s,atomic}.so.?} | /usr/lib/rpm/elfdeps --provides | sed 's/^/Provides: /'
   printf '%s\n' %description %files
 } > base.spec
 rpmbuild --quiet -bb --define '_topdir /tmp/base' base.spec
