@@ -138,6 +138,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const registry = openRegistry(config, parts);
   registry.buffer.copies.load();
   let stopGoal: StopGoal | undefined;
+  const inLedger = (one: Checkpoint) => ({ sink: name, path: one.path, stream: streamIdOf(one) });
   const supervisor = openSupervisor(config, {
     ...parts,
     registry,
@@ -147,22 +148,17 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     meter,
     scanned,
     onMissing,
-    watchResent: (checkpoint) =>
-      deps.ledger.watchResent(
-        { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
-        checkpoint.offset,
-      ),
+    watchResent: (checkpoint) => deps.ledger.watchResent(inLedger(checkpoint), checkpoint.offset),
     isRestNotOwed: (checkpoint) =>
       deps.ledger
-        .ofStream({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) })
+        .ofStream(inLedger(checkpoint))
         .some(
           ({ fate, source }) => fate === "unfinished" && hasOffset(source?.ranges ?? [], checkpoint.offset),
         ),
     held: resources.use(deps.heldOf?.(name) ?? new HeldFiles()),
     standbyPods: deps.standbyPods,
     otherSinks: deps.otherSinks,
-    onFound: (checkpoint, goneAtMs) =>
-      deps.ledger.found({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) }, goneAtMs),
+    onFound: (checkpoint, goneAtMs) => deps.ledger.found(inLedger(checkpoint), goneAtMs),
     stopGoal: () => stopGoal,
   });
   const opened = resources.move();

@@ -218,7 +218,8 @@ export async function moveToMatchedPaths(
   const free = [...Map.groupBy(moves, ([, path]) => path).values()]
     .filter((ofLog) => ofLog.every(isFree))
     .flat();
-  for (const [checkpoint, path] of free) move(checkpoint, path, streams);
+  for (const [checkpoint, path] of free)
+    moveStream(checkpoint, { path, foundAt: join(folderOf(checkpoint), basename(path)) }, streams);
   return free.length < moves.length;
 }
 
@@ -239,9 +240,13 @@ function isOfLogIn(folder: string, checkpoint: Checkpoint): boolean {
   return own === folder || (dirname(own) === folder && mayBeInOlddir(checkpoint));
 }
 
-function move(checkpoint: Checkpoint, path: string, streams: Streams): void {
-  const folder = folderOf(checkpoint);
+/** Gives a stream another log's path, and the task's entry. Its file is at `foundAt`. */
+export function moveStream(
+  checkpoint: Checkpoint,
+  { path, foundAt }: { readonly path: string; readonly foundAt: string },
+  streams: Streams,
+): void {
   streams.dispatch(checkpoint, { kind: "pathReplaced", path });
   streams.dispatch(checkpoint, { kind: "reassigned", owner: streams.context.ownerFor(checkpoint) });
-  streams.noteDirectory(checkpoint, join(folder, basename(path)));
+  streams.noteDirectory(checkpoint, foundAt);
 }

@@ -15,6 +15,7 @@ import { wasAtPath } from "../stream/blind-window.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
+import { moveStream } from "./linked-paths.ts";
 
 /** Gives each renamed log its new path. Call this before the task opens its files. Returns whether one waits for another task. */
 export function moveRenamedLogs(present: Iterable<MatchedFile>, streams: Streams): boolean {
@@ -28,11 +29,8 @@ export function moveRenamedLogs(present: Iterable<MatchedFile>, streams: Streams
     if (last === undefined || path === undefined || ofFile.some((one) => streams.isInFlight(one))) continue;
     if (ofFile.some((one) => registry.isBusyElsewhere(one, context))) isWaiting = true;
     else
-      for (const one of ofFile.filter((other) => other.path === last.path)) {
-        streams.dispatch(one, { kind: "pathReplaced", path });
-        streams.dispatch(one, { kind: "reassigned", owner: context.ownerFor(one) });
-        streams.noteDirectory(one, path);
-      }
+      for (const one of ofFile.filter((other) => other.path === last.path))
+        moveStream(one, { path, foundAt: path }, streams);
   }
   return isWaiting;
 }
