@@ -1396,3 +1396,20 @@ test("the renumbered copy of its successor does not stand for a log that was mov
     inotify: { wakes: "after the poll", isFlat: true },
     ops: [poll, append, { op: "rename", to: "old/moved" }, append, copytruncate, rotate],
   }));
+
+test("bytes that only a search has seen are a certain loss after a truncation", () =>
+  assertHolds({
+    glob: "**/*.log",
+    flushIntervalMs: 1000,
+    barriers: "periodic",
+    inotify: { isFlat: true },
+    ops: [
+      { ...append, log: "sub/c.log" },
+      poll,
+      poll,
+      { ...append, log: "sub/c.log" },
+      append,
+      { op: "poll", ms: 1 },
+      { op: "truncate", log: "sub/c.log" },
+    ],
+  }));

@@ -184,7 +184,12 @@ export class SourceContext {
     if (open?.stream.isActive !== true || !hasFile(file.path, file.stats))
       return peek(file, this.openLimits, read);
     const { fd, path = file.path } = open;
-    return unlessSystemError(() => read({ fd, path, stats: statOpenFile(fd) }));
+    return unlessSystemError(() => {
+      const stats = statOpenFile(fd);
+      // Only a poll records the new bytes. Without one, a truncation would make their certain loss a possible one.
+      if (stats.size > (open.paddedTo ?? open.size)) open.pollAt(0);
+      return read({ fd, path, stats });
+    });
   }
 
   /** Whether a plain file starts with these bytes. Undefined if it is unreadable. */
