@@ -219,6 +219,7 @@ function isInOlderFile(one: Checkpoint, other: Checkpoint): boolean {
   return wasAtPath(other) || (one.followsLoss === true && beganLater);
 }
 
-function hasLoss({ account }: Checkpoint): boolean {
-  return account.lost + account.lossesUnknown > 0;
+/** A write without growth, such as a `touch`, leaves the file's last row as it was shipped. */
+function hasLoss({ account, rewrittenAtMs }: Checkpoint): boolean {
+  return account.lost + account.lossesUnknown > (rewrittenAtMs === undefined ? 0 : 1);
 }

@@ -173,7 +173,8 @@ export class Streams {
     if (isRemoved) registry.buffer.ends.delete(checkpoint.id);
     for (const loss of losses) reportLoss(loss, this.context);
     // The idle rule spares an alarm, but must not expose the rest of a secret whose start may be lost.
-    if (losses.length > 0 || (event.kind === "searchEnded" && event.wasIdle === true))
+    const mayLackEnd = event.kind === "searchEnded" && event.wasIdle === true;
+    if (mayLackEnd || (losses.length > 0 && event.kind !== "rewritten"))
       for (const next of this.#successorsOf(checkpoint)) this.dispatch(next, { kind: "predecessorLost" });
     // A missed file is reported on the stream before it. If none is known, it is on the file at the path. A file that
     // shrank may have been emptied, and written again.

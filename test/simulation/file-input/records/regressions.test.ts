@@ -495,3 +495,11 @@ test("a file that was first matched under a rotated name is replayed after it is
       { op: "rotate", log: "b.log" },
     ],
   }));
+
+test("a write without growth to a container's log does not mask the first line of its next file", () =>
+  assertHolds({
+    format: "multiline",
+    isContainer: true,
+    rules: { filter: "exclude" },
+    ops: [append, poll, { op: "truncate", repeat: true }, { op: "rename" }, append],
+  }));
