@@ -1413,3 +1413,28 @@ test("bytes that only a search has seen are a certain loss after a truncation", 
       { op: "truncate", log: "sub/c.log" },
     ],
   }));
+
+suite("a log that is renamed within its glob, and is then rotated by copytruncate with compress", () => {
+  const settle = [poll, { op: "poll", ms: 3000 }, ackAll, poll, ackAll] as const;
+  const renamed = [append, ...settle, { op: "rename", to: "b.log" }, ...settle] as const;
+  const write = { ...append, log: "b.log" } as const;
+  const rotation = [{ ...copytruncate, log: "b.log" }, { op: "compress" }] as const;
+  const days = (day: readonly Operation[]) => ({
+    inotify: {},
+    pauseMs: 25,
+    ops: [...renamed, ...day, ...day, ...day, write],
+  });
+
+  test("raises no alarm after restarts", () =>
+    assertHolds(days([write, ...settle, ...rotation, ...settle, stop, start, poll]), { isLossless: true }));
+
+  test("raises no alarm if it is rotated during stops", () =>
+    assertHolds(days([write, ...settle, stop, write, ...rotation, start, ...settle]), { isLossless: true }));
+
+  test("gets no new loss record at each search for the same file", async () => {
+    const twice = [write, ...rotation, write, ...rotation];
+    const outcome = await simulate(days([write, ...settle, stop, ...twice, start, ...settle]));
+    assert.equal(outcome.violation, undefined, report(outcome));
+    assert.ok(outcome.losses <= 1, outcome.transcript.join("\n"));
+  });
+});

@@ -103,8 +103,8 @@ export class CandidateSearch {
   readonly names: () => NameLog;
   readonly options: SearchOptions;
   readonly origins: Origins;
-  /** By {@link stableKeyOf}: the archives that checkpoints refer to. */
-  readonly #archives: ReadonlySet<string>;
+  /** The checkpoints that have an archive, by its {@link stableKeyOf}. */
+  readonly byArchive: ReadonlyMap<string, Checkpoint>;
   /** By {@link fileKeyOf}: the files that this search has accounted for. */
   readonly #explained = new Set<string>();
   #templates: ReadonlySet<string> | undefined;
@@ -122,7 +122,9 @@ export class CandidateSearch {
     this.names = parts.names;
     this.options = options;
     this.origins = new Origins(parts.context, parts.places, options);
-    this.#archives = new Set([...parts.places.keys()].flatMap(({ archiveKey }) => archiveKey ?? []));
+    this.byArchive = new Map(
+      parts.places.keys().flatMap((one) => (one.archiveKey === undefined ? [] : [[one.archiveKey, one]])),
+    );
   }
 
   /** Whether inotify has shown all files at a path since the last search, so that no file is suspected for its timestamps. */
@@ -229,7 +231,7 @@ export class CandidateSearch {
       !isUnreadCompressed(checkpoint) &&
       (!mayBeReused || checkpoint.isCompressed === true || checkpoint.path === path);
     return (
-      this.#archives.has(stableKeyOf(identity)) ||
+      this.byArchive.has(stableKeyOf(identity)) ||
       this.#explained.has(fileKeyOf(identity)) ||
       this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
     );

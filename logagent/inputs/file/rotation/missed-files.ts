@@ -125,8 +125,9 @@ export class MissedFiles {
         // An event starts a scan in the middle of a rotation, so a link may have led to the file since.
         !hasFile(path, file.stats),
     );
+    // The checkpoint of a log that was renamed to this path has another path.
     const isUnreported = (file: NamedFile) =>
-      !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
+      ![last, ...checkpoints].some(({ unclear }) => unclear?.includes(file.path));
     // Each rotation may give its copy or archive the same name.
     const needsReport = (file: NamedFile) =>
       isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs;

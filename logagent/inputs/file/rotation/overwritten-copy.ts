@@ -45,7 +45,7 @@ export async function findOverwrittenCopy(
     file.stats.birthtimeNs !== 0n &&
     msOf(file.stats.mtimeNs) >= sinceMs &&
     (!isInWindow(file) || checkpointsOf(file, facts).length > 0) &&
-    !isFirstArchive(file, facts, search);
+    !isFirstArchive(file, search);
   const copy = copyByTimes(await rotatedFiles(search, facts), facts, isReused);
   if (copy === undefined || !mayHaveUnknownLines(copy, facts)) return undefined;
   const awaitsPoll = search.isOpenAndReplaced({ path: copy.path, identity: copy.stats });
@@ -66,13 +66,12 @@ export async function findOverwrittenCopy(
   }
 }
 
-/** Whether a known stream's archive is as its compressor has left it. That sets an older mtime, or deletes the original afterwards. */
-function isFirstArchive(
-  { stats }: NamedFile,
-  { checkpoints }: PathFacts,
-  { places }: CandidateSearch,
-): boolean {
-  const original = checkpoints.find(({ archiveKey }) => archiveKey === stableKeyOf(stats));
+/**
+ * Whether a known stream's archive is as its compressor has left it. That sets an older mtime, or deletes the original afterwards.
+ * The stream has another path if its log was renamed.
+ */
+function isFirstArchive({ stats }: NamedFile, { byArchive, places }: CandidateSearch): boolean {
+  const original = byArchive.get(stableKeyOf(stats));
   if (original === undefined) return false;
   const place = places.get(original);
   const open = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
