@@ -130,3 +130,16 @@ test("a gap of an entry without a watermark begins when its file was created", a
   const [{ fromMs, toMs }] = add.mock.calls[0]?.arguments ?? assert.fail("no gap");
   assert.equal(toMs - fromMs, 1);
 });
+
+test("the unfinished line of yesterday's log does not hold the watermark while the open file limit keeps it closed", () =>
+  assertHolds({
+    format: "json",
+    openFilesMax: 2,
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "app-2027-01-01.log", part: 0.81 },
+      poll,
+      { op: "append", log: "app-2027-01-03.log", part: 0.78 },
+      { op: "create", log: "app-2027-01-04.log" },
+    ],
+  }));

@@ -135,14 +135,13 @@ function noteStamp(file: OpenFile, stamp: FileStamp, streams: Streams): void {
   // Text may replace the trailing zeros of an active file, and no stamp shows that.
   const readTo = stream.isActive || file.hasUnread ? cursor.readTo : (file.paddedTo ?? size);
   if (Number(stamp.size) !== readTo) return;
-  let flushAtMs = Number.POSITIVE_INFINITY;
-  if (size > cursor.offset) {
-    const timeouts = timeoutsOfFile(streams.context.settings.rulesOf(checkpoint), checkpoint.path);
-    flushAtMs = grownAtMs + nextFlushMs(timeouts, file.flushed);
-    if (timeouts.partialLineTimeoutMs === undefined && !file.flushed.final)
-      flushAtMs = Math.min(flushAtMs, updateFinalFlushAtMs(file, streams));
-  }
-  stream.lastClose = { stamp, grownAtMs, flushAtMs };
+  stream.lastClose = { stamp, grownAtMs, flushAtMs: Number.POSITIVE_INFINITY };
+  if (size <= cursor.offset) return;
+  const timeouts = timeoutsOfFile(streams.context.settings.rulesOf(checkpoint), checkpoint.path);
+  const timeoutAtMs = grownAtMs + nextFlushMs(timeouts, file.flushed);
+  const mayEnd = timeouts.partialLineTimeoutMs === undefined && !file.flushed.final;
+  const flushAtMs = mayEnd ? Math.min(timeoutAtMs, updateFinalFlushAtMs(file, streams)) : timeoutAtMs;
+  stream.lastClose = { stamp, grownAtMs, flushAtMs, awaitsTimeout: Number.isFinite(timeoutAtMs) };
 }
 
 /** The file may have changed since the last poll. */

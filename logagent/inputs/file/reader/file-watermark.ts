@@ -128,9 +128,9 @@ export class FileWatermark {
     if (!stream.isActive || stream.shipment !== undefined || stream.cursor?.acks.isSettled === false)
       return false;
     const file = files.get(stream);
-    if (file === undefined)
-      return stream.state === "closed" && stream.lastClose?.flushAtMs === Number.POSITIVE_INFINITY;
-    return this.hasSentAllRecords(file);
+    if (file !== undefined) return this.hasSentAllRecords(file);
+    const { state, lastClose } = stream;
+    return state === "closed" && lastClose !== undefined && lastClose.awaitsTimeout !== true;
   }
 
   /** Whether nothing is left of what the last poll saw, except text that no timeout will ship. */

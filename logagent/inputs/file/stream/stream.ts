@@ -39,6 +39,8 @@ export interface LastClose {
   readonly grownAtMs: number;
   /** When its unfinished last line is due. */
   readonly flushAtMs: number;
+  /** A timeout of its rules will ship that line, so the watermark waits for it. The idle hour of a series is no such timeout. */
+  readonly awaitsTimeout?: boolean;
 }
 
 /** Older streams may exist that only a search can find. */
