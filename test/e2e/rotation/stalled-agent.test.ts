@@ -1774,3 +1774,13 @@ test("a catch-all's rotated file that is still written keeps its inherited rules
   await agent.restartAfter("sleep 2.1; echo password=2 >> pay-2.log.Mon");
   assert.deepEqual(agent.lines(), ["***", "***"]);
 });
+
+for (const [moved, before, path] of [
+  ["app", "mkdir app", "app"],
+  ["app", "mkdir -p app/log", "app/log"],
+] as const)
+  test(`a new log of ${path} is a possible loss if ${moved} is renamed, and a new log takes its path`, async (t) => {
+    const agent = await start(t, { entries: [{ path: `${path}/*.log` }], before });
+    await agent.run(`echo 1 > ${path}/a.log; mv ${moved} old; ${before}; echo 2 > ${path}/a.log`);
+    assert.deepEqual([agent.lines(), agent.losses()], [["2"], ["a.log unknown: gone before it was opened"]]);
+  });

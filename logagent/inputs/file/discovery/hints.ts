@@ -15,7 +15,12 @@ export type Hint =
   /** The open file of this log has changed. */
   | { readonly kind: "content"; readonly path: string }
   /** Unknown names were added to or removed from this directory: its watch is new, or it has left its path. */
-  | { readonly kind: "names"; readonly path: string }
+  | {
+      readonly kind: "names";
+      readonly path: string;
+      /** It, or a directory above it, was renamed or deleted. So a file at one of its paths is now another file. */
+      readonly wasMoved?: boolean;
+    }
   /** Any events may be missing at this point. */
   | { readonly kind: "overflow" };
 

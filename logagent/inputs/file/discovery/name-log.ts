@@ -15,7 +15,7 @@ import type { Hint, NameHint } from "./hints.ts";
 export const TRACKED_FILES_MAX = 16_384;
 const RENAMED_FOLDERS_MAX = 256;
 
-/** Such a file is no log, even if a wide glob matches it. Keep the list in rotation/README.md the same. */
+/** Such a file is no log, even if a wide glob matches it. Keep the list in docs/reference/losses.md the same. */
 const TEMPORARY_NAMES = [
   // Vim and nano. Vim tests a directory with 4913, and adds 123 while the name is taken.
   /^\..*\.sw[a-px]x?$|^(?:4913|5036|5159)$|~$/,
@@ -158,8 +158,14 @@ export class NameLog {
       this.#completeSinceMs.clear();
       this.#departed.clear();
     } else this.#completeSinceMs.delete(hint.path);
-    for (const file of this.#byPath.values())
-      if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
+    for (const file of this.#byPath.values()) {
+      if (hint.kind === "names" && dirname(file.path) !== hint.path) continue;
+      file.state = "unsure";
+      // The scan must not take a new directory's log of the same name for this file.
+      const hasLeft =
+        hint.kind === "names" && hint.wasMoved && this.pathsAfterRenames(file.path).length === 0;
+      if (hasLeft) this.loseTrack(file);
+    }
   }
 
   /**

@@ -340,11 +340,11 @@ export class Watcher {
         this.#followRename(folder, event);
         notify(folder, { kind: "name", path, change, isFolder, cookie });
         if (!isFolder && change !== "created") this.#unlinked(path);
-      } else this.#leftPath(folder);
+      } else this.#leftPath(folder, { wasMoved: true });
     }
     if (event.kind === "name" && !event.isFolder) return;
     for (const folder of this.#foldersBelow.get(event.watch) ?? [])
-      if (event.kind === "self" || removes(event, folder)) this.#leftPath(folder);
+      if (event.kind === "self" || removes(event, folder)) this.#leftPath(folder, { wasMoved: true });
     if (event.kind === "self") this.#endFileWatch(event.watch);
   }
 
@@ -358,9 +358,9 @@ export class Watcher {
     );
   }
 
-  #leftPath(folder: Folder): void {
+  #leftPath(folder: Folder, { wasMoved = false } = {}): void {
     this.#stop(folder);
-    notify(folder, { kind: "names", path: folder.path });
+    notify(folder, { kind: "names", path: folder.path, wasMoved });
   }
 
   /** A symlink's directory gets no event when the link goes, and its names would still be reported under the link's path. */
