@@ -1784,3 +1784,26 @@ for (const [moved, before, path] of [
     await agent.run(`echo 1 > ${path}/a.log; mv ${moved} old; ${before}; echo 2 > ${path}/a.log`);
     assert.deepEqual([agent.lines(), agent.losses()], [["2"], ["a.log unknown: gone before it was opened"]]);
   });
+
+suite("with logrotate", () => {
+  const logrotate = (log: string, options: string) =>
+    `printf '%s\\n' "$PWD/${log} {" ${options} '}' > ../conf; chmod 644 ../conf; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf`;
+
+  for (const options of ["copytruncate", "copytruncate compress delaycompress"])
+    for (const next of [":", "echo 1 >> a.log"])
+      test(`a quiet log raises no alarm under rotate 1 and ${options}, followed by \`${next}\``, async (t) => {
+        const agent = await start(t, { before: "echo 0 > a.log" });
+        const rotate = logrotate("a.log", `'rotate 1' ${options}`);
+        for (const command of [rotate, rotate, `${rotate}; ${next}`]) await agent.run(command, { polls: 15 });
+        assert.deepEqual([agent.lines(), agent.warnings()], [next === ":" ? ["0"] : ["0", "1"], []]);
+      });
+
+  test("a log is finished in the olddir of its earlier files after a rotation during a stop", async (t) => {
+    const before = "mkdir app archive; echo 0 > app/a.log";
+    const agent = await start(t, { entries: [{ path: "app/*.log" }], before });
+    const rotate = logrotate("app/a.log", `'rotate 7' create "olddir $PWD/archive"`);
+    await agent.run(`${rotate}; echo 1 >> app/a.log`);
+    await agent.runWhileStopped(`echo 2 >> app/a.log; ${rotate}; echo 3 >> app/a.log`);
+    assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2", "3"], []]);
+  });
+});

@@ -59,6 +59,10 @@ export class DirectoryView {
   readonly list: Folders["list"];
   readonly declared: DeclaredFiles;
   readonly #context: SourceContext;
+  /** A file that was at its log's path at the stop is where the log's earlier files went, as with logrotate's `olddir`. */
+  readonly #foldersOfLog = memoize((path: string) =>
+    this.foldersFor(path, [...this.#context.deps.checkpoints.ofPath(path)]),
+  );
 
   /** With `isShared`, a listing may have begun before the view was made. A search can't use that. */
   constructor(context: SourceContext, options: Abortable, { isShared = false } = {}) {
@@ -86,7 +90,7 @@ export class DirectoryView {
     checkpoint: Checkpoint,
     { ino, birthtimeNs }: Omit<FileIdentity, "dev"> = checkpoint,
   ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
-    const folders = await this.foldersFor(checkpoint.path, [checkpoint]);
+    const folders = await this.#foldersOfLog(checkpoint.path);
     const hasBtime = (btime: bigint) => btime === birthtimeNs;
     const file = await findInode(checkpoint, { ino, hasBtime }, { list: this.list, folders });
     return typeof file === "string" ? file : (this.stat(file) ?? "moving");

@@ -32,7 +32,7 @@ import {
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { isFuture, isSince, lastAtPathMs, successorsOwedFromMs, wasAtPath } from "../stream/blind-window.ts";
-import { isIdle } from "../stream/idle-rule.ts";
+import { isIdle, UNOBSERVED_MAX_MS } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, mayBeUnrelated } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
@@ -256,10 +256,13 @@ export class MissedFiles {
   }
 
   /** Whether rotation has replaced all known rotated files with new ones. It may then have deleted new ones too. */
-  async #wasOverrun({ path, checkpoints }: PathFacts, candidates: readonly Candidate[]): Promise<boolean> {
+  async #wasOverrun(facts: PathFacts, candidates: readonly Candidate[]): Promise<boolean> {
+    const { path, checkpoints } = facts;
     const { places, origins, view, options } = this.#search;
     const newer = candidates.flatMap((file) =>
-      file.origin.kind === "new" && isRotated(file) ? file.origin : [],
+      file.origin.kind === "new" && isRotated(file) && !this.#isCopyOfEmptyLog(file, facts)
+        ? file.origin
+        : [],
     );
     // A search that raced with a rotation has given the new archives their checkpoints, and has not checked this.
     const newArchives = options.uncheckedPaths.has(path)
@@ -290,6 +293,13 @@ export class MissedFiles {
       if (found !== "gone" && found !== "unknown") return false;
     }
     return true;
+  }
+
+  /** `copytruncate` also copies a log that got no lines. The copy is that of the known file if the agent has seen that file just before. */
+  #isCopyOfEmptyLog({ stats }: NamedFile, { active }: PathFacts): boolean {
+    if (stats.size > 0n || active?.checkpoint === undefined || headBeforeWindow(active).length > 0)
+      return false;
+    return Math.abs(msOf(createdNs(stats)) - lastAtPathMs(active.checkpoint)) < UNOBSERVED_MAX_MS;
   }
 
   /** Whether it has new lines, and a name from logrotate's `extension`: `app.1.log` or `app-20270101.log`. */

@@ -11,7 +11,7 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { isFuture } from "./blind-window.ts";
 
 export const IDLE_MS = 3_600_000;
-const UNOBSERVED_MAX_MS = 60_000;
+export const UNOBSERVED_MAX_MS = 60_000;
 /** The time at which an idle log was last seen is saved this often, so that the rule also holds after a crash. */
 export const SAVE_IDLE_MS = UNOBSERVED_MAX_MS / 3;
 
