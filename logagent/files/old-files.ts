@@ -1,8 +1,7 @@
 import type { FileEntry } from "../../conf/collect/entry.ts";
-import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
 import type { WalkOptions } from "./glob-walk.ts";
 import { statOf } from "./stat.ts";
-import { msOf, type NamedFile } from "./times.ts";
+import type { NamedFile } from "./times.ts";
 
 /** The first matches are all kept, so that a small entry tracks each old file, and `explain` names it. */
 export const KEPT_MATCHES = 1_000;
@@ -15,7 +14,7 @@ const FOLDERS_MAX = 200_000;
 /** The options for one walk that keep the files which `ignoreOlderThanSeconds` excludes from using up its limits. */
 export function withoutOldFiles(
   entry: Partial<Pick<FileEntry, "ignoreOlderThanSeconds" | "from">>,
-  { nowMs, isKnown }: { readonly nowMs: number; readonly isKnown: (file: NamedFile) => boolean },
+  isIgnored: (file: NamedFile) => boolean,
 ): Pick<WalkOptions, "skips" | "foldersMax"> {
   if (entry.ignoreOlderThanSeconds === undefined) return {};
   const kept = entry.from === "end" ? KEPT_MATCHES_FROM_END : KEPT_MATCHES;
@@ -24,8 +23,7 @@ export function withoutOldFiles(
     matches += 1;
     if (matches <= kept || matches > SKIPPED_MAX) return false;
     const stats = statOf(path);
-    if (stats?.isFile() !== true) return false;
-    return isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs, isKnown: isKnown({ path, stats }) });
+    return stats?.isFile() === true && isIgnored({ path, stats });
   };
   return { skips, foldersMax: FOLDERS_MAX };
 }

@@ -14,8 +14,9 @@ import { fileAt, findFiles, literalNameProblem } from "../../files/glob-walk.ts"
 import { withoutOldFiles } from "../../files/old-files.ts";
 import { openLogFile } from "../../files/open.ts";
 import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
-import { fileKeyOf } from "../../files/times.ts";
+import { fileKeyOf, msOf } from "../../files/times.ts";
 import { COPY_FOLDERS_MAX, watchedFoldersMax, whyPolled } from "../../inputs/file/public.ts";
+import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
@@ -42,7 +43,9 @@ export async function collectFileFacts(
     signal,
     mounts: limits.mounts,
     excluded: excludedPaths(entry),
-    ...withoutOldFiles(entry, { nowMs: systemClock.wallMs(), isKnown: () => false }),
+    ...withoutOldFiles(entry, ({ stats }) =>
+      isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), atMs: systemClock.wallMs() }),
+    ),
   });
   const problems = [
     ...found.problems.filter(({ code }) => code !== "folder-permission-denied"),

@@ -204,8 +204,7 @@ function mayBeUnread(
 ): boolean {
   const { entry, deps } = file.context;
   const mtimeMs = lastWriteMs(file);
-  if (file.role === "live")
-    return !isIgnoredByAge(entry, { mtimeMs, nowMs: deps.clock.wallMs(), isKnown: false });
+  if (file.role === "live") return !isIgnoredByAge(entry, { mtimeMs, atMs: deps.clock.wallMs() });
   if (file.role === "candidate") return false;
   const stopMs = sinceMs - KERNEL_TICK_MS;
   if (mtimeMs >= stopMs) return true;

@@ -1,13 +1,12 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
 
 /**
- * Whether `ignoreOlderThanSeconds` excludes a file. It never excludes a known file, whose rest must still be shipped.
- * Times are milliseconds since the Unix epoch.
+ * Whether `ignoreOlderThanSeconds` excludes a file that is discovered at `atMs`. It doesn't apply to a known file, whose rest must
+ * still be shipped. Times are milliseconds since the Unix epoch.
  */
 export function isIgnoredByAge(
   { ignoreOlderThanSeconds }: Pick<Entry, "ignoreOlderThanSeconds">,
-  file: { readonly mtimeMs: number; readonly nowMs: number; readonly isKnown: boolean },
+  { mtimeMs, atMs }: { readonly mtimeMs: number; readonly atMs: number },
 ): boolean {
-  if (ignoreOlderThanSeconds === undefined || file.isKnown) return false;
-  return file.nowMs - file.mtimeMs > ignoreOlderThanSeconds * 1000;
+  return ignoreOlderThanSeconds !== undefined && atMs - mtimeMs > ignoreOlderThanSeconds * 1000;
 }

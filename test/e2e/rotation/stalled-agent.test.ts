@@ -1807,3 +1807,9 @@ suite("with logrotate", () => {
     assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2", "3"], []]);
   });
 });
+
+test("ignoreOlderThanSeconds skips a log that was already old when it was moved in during a stop", async (t) => {
+  const agent = await start(t, { entries: [{ path: "*.log", ignoreOlderThanSeconds: 1 }] });
+  await agent.runWhileStopped("echo old > x; sleep 1.1; mv x a.log; echo new > b.log; sleep 1.1");
+  assert.deepEqual([agent.lines(), agent.warnings()], [["new"], []]);
+});

@@ -22,3 +22,25 @@ test("so is one that is written and rotated without a successor during a stop", 
   const outcome = await simulate({ naming: "dated", ignoreOlderThanSeconds: 60, ops });
   assert.deepEqual([outcome.violation, outcome.values.length], [undefined, 2], report(outcome));
 });
+
+suite("ignoreOlderThanSeconds skips no line that was written", () => {
+  const outage = { op: "wait", ms: 120_000 } as const;
+  const cases = {
+    "to a new log during a long stop": [[poll, poll, stop, append, outage], 1],
+    "to a new log during a long stall": [[poll, poll, append, outage], 1],
+    "to a skipped log during a long stop": [[...ignored, stop, append, outage], 2],
+    "to a skipped log during a long stall": [[...ignored, append, outage], 2],
+    "after a rotation during a long stop": [[append, poll, stop, rotate, append, outage], 2],
+  } as const;
+  for (const [name, [ops, lines]] of Object.entries(cases))
+    for (const settings of [{}, { inotify: {} }, { delivery: "exactly-once" } as const])
+      test(`${name}, with ${JSON.stringify(settings)}`, async () => {
+        const outcome = await simulate({
+          ...settings,
+          ignoreOlderThanSeconds: 60,
+          ops,
+        });
+        const result = [outcome.violation, outcome.values.length, outcome.losses];
+        assert.deepEqual(result, [undefined, lines, 0], report(outcome));
+      });
+});

@@ -4,8 +4,6 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { openAgain } from "../../../files/open.ts";
-import { msOf } from "../../../files/times.ts";
-import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { type FileIdentity, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { isTemporaryName } from "../discovery/name-log.ts";
 import type { HeldFiles } from "../registry/held-files.ts";
@@ -30,11 +28,7 @@ export async function holdFiles(
 ): Promise<number> {
   const { entry, patterns, deps } = context;
   const isIgnored = ({ stats }: MatchedFile) =>
-    isIgnoredByAge(entry, {
-      mtimeMs: msOf(stats.mtimeNs),
-      nowMs: deps.clock.wallMs(),
-      isKnown: deps.checkpoints.find(stats).length > 0,
-    });
+    context.isTooOld(stats) && deps.checkpoints.find(stats).length === 0;
   const { present } = await new GlobMatcher(context).match({ signal });
   // If they don't all fit, the most recently written are the most likely to have new lines.
   const logs = [...present.values()]

@@ -118,7 +118,7 @@ export class GlobMatcher {
       [...deps.registry.checkpointsOf(stats), ...deps.checkpoints.ofPath(path)].length > 0;
     const found = await findFiles(this.#globs, {
       ...options,
-      ...withoutOldFiles(entry, { nowMs: deps.clock.wallMs(), isKnown }),
+      ...withoutOldFiles(entry, (file) => this.#context.isTooOld(file.stats) && !isKnown(file)),
       mounts,
       volumes,
       excluded: this.#excluded,

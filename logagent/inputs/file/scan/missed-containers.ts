@@ -81,7 +81,7 @@ export class MissedContainers {
     if (found === undefined || !hasLostFirstLog(found, this.#sinceMs) || this.#isTracked(path))
       return "undecided";
     // An ignored log has no checkpoint either.
-    const age = { mtimeMs: found.createdAtMs, nowMs: this.#sinceMs, isKnown: false };
+    const age = { mtimeMs: found.createdAtMs, atMs: this.#sinceMs };
     return isIgnoredByAge(context.entry, age) ? "accounted-for" : "missed";
   }
 

@@ -24,8 +24,7 @@ import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
-import { fileKeyOf, hasMtimeOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
-import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
+import { fileKeyOf, hasMtimeOf, isArchive, type NamedFile } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { NameEvents } from "../discovery/hint-relays.ts";
@@ -243,13 +242,12 @@ export class NameEvidence {
   /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if only a search can identify it. */
   #adopt(file: TrackedFile, { path, stats }: NamedFile): boolean {
     const context = this.#context;
-    const { entry, deps } = context;
+    const { deps } = context;
     const { logPath } = file;
     // On overlayfs, a rename can give a known file another identity.
     if (file.arrival === "earlier" && this.#hasCheckpoint(logPath)) return true;
     if (!this.#isOwed(file) || deps.own?.whatIs(path, stats) !== undefined) return true;
-    if (isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs: deps.clock.wallMs(), isKnown: false }))
-      return true;
+    if (context.isTooOld(stats)) return true;
     const renamed = { path, stats, logPath };
     const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;

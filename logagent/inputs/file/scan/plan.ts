@@ -1,6 +1,4 @@
-import type { Entry } from "../../../../conf/collect/entry.ts";
 import { msOf, type NamedFile, sameStamp } from "../../../files/times.ts";
-import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { ScanResult } from "../rotation/findings.ts";
 import { isCopyWrittenAgain } from "../stream/blind-window.ts";
@@ -31,7 +29,8 @@ export interface Step extends Decision {
 }
 
 export interface Circumstances {
-  readonly entry: Pick<Entry, "ignoreOlderThanSeconds">;
+  /** See `SourceContext.isTooOld`. */
+  readonly isTooOld: (stats: NamedFile["stats"]) => boolean;
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
@@ -82,7 +81,7 @@ function decide(stream: Stream, scanResult: ScanResult, circumstances: Circumsta
 function decideOnFile(
   { isActive, lastClose, startsAtEnd }: Stream,
   { checkpoint, stats, isMatched }: ScanResult & Pick<NamedFile, "stats">,
-  { entry, monotonicMs, wallMs }: Circumstances,
+  { isTooOld, monotonicMs, wallMs }: Circumstances,
 ): Decision {
   // The unfinished last line of a rotated file is complete.
   if (!isActive && checkpoint !== undefined && checkpoint.offset < checkpoint.seen) return UNSHIPPED;
@@ -112,7 +111,6 @@ function decideOnFile(
       why: 'existed before its entry, which has "from": "end", so only new lines are shipped',
     };
   if (!isActive) return { action: "open", why: "rotated before the agent saw it" };
-  if (isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs: wallMs, isKnown: false }))
-    return { action: "leave", why: "last modified more than ignoreOlderThanSeconds ago" };
+  if (isTooOld(stats)) return { action: "leave", why: "last modified more than ignoreOlderThanSeconds ago" };
   return { action: "open", why: "new file" };
 }

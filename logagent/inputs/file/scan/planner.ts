@@ -244,8 +244,9 @@ export class ScanPlanner {
   }
 
   #stepsFor(closed: Parameters<typeof plan>[0]): readonly Step[] {
-    const { entry, deps } = this.#context;
-    return plan(closed, { entry, monotonicMs: deps.clock.monotonicMs(), wallMs: deps.clock.wallMs() });
+    const { clock } = this.#context.deps;
+    const isTooOld = (stats: NamedFile["stats"]) => this.#context.isTooOld(stats);
+    return plan(closed, { isTooOld, monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   }
 
   /**

@@ -21,7 +21,6 @@ import { openAgain } from "../../../files/open.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
 import { realPathOf } from "../../../files/stat.ts";
 import { fileKeyOf, msOf, type NamedFile, sameStamp } from "../../../files/times.ts";
-import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import {
   type Checkpoint,
   isDone,
@@ -187,7 +186,7 @@ export class SelectedArchives {
 
   async #evaluate(archive: Archive, pass: Pass): Promise<Verdict> {
     const streams = this.#streams;
-    const { entry, deps, openLimits } = streams.context;
+    const { deps, openLimits } = streams.context;
     if (!archive.isCompressed) return SKIP;
     const own = this.#ownCheckpoint(archive);
     if (own !== undefined && !this.#claim(own)) return SKIP;
@@ -196,8 +195,7 @@ export class SelectedArchives {
     if (archive.checkpoint !== undefined && deps.checkpoints.get(archive.checkpoint.id) !== undefined)
       return SKIP;
     if (own === undefined) {
-      const age = { mtimeMs: msOf(archive.stats.mtimeNs), nowMs: deps.clock.wallMs(), isKnown: false };
-      if (isIgnoredByAge(entry, age)) return SKIP;
+      if (streams.context.isTooOld(archive.stats)) return SKIP;
       if (streams.context.startsAtEnd) return this.#passOver(archive);
     } else if (streams.isInFlight(own)) return WAIT;
 

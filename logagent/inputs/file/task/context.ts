@@ -18,9 +18,10 @@ import {
 } from "../../../files/open.ts";
 import { hasFile } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
-import type { NamedFile } from "../../../files/times.ts";
+import { type FileStamp, msOf, type NamedFile } from "../../../files/times.ts";
 import { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import type { Sink } from "../../../outputs/output.ts";
+import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { RuleWorkers } from "../../../pipeline/scheduling/rule-workers.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -34,7 +35,7 @@ import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { VolumeMeter } from "../../shared/volume-meter.ts";
 import type { StopGoal } from "../../stop-goal.ts";
 import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
-import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
+import { REST_MAX_MS, type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { HeldFiles } from "../registry/held-files.ts";
 import type { FileRegistry } from "../registry/registry.ts";
 import { FileSettingsTable, type MetadataSource } from "./file-settings.ts";
@@ -138,6 +139,8 @@ export class SourceContext {
   readonly startedAtMs: number;
   /** When an earlier task last saw a file of the entry, in milliseconds since the Unix epoch. Undefined: it has left no checkpoint. */
   readonly lastRunMs: number | undefined;
+  /** When the last search began that can have missed no file, in milliseconds since the Unix epoch. Undefined: this task has had none. */
+  sureAtMs: number | undefined;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
   /** The matching paths of binary system files, as of the last scan. */
@@ -170,6 +173,20 @@ export class SourceContext {
   /** Whether `from: end` skips what a scan finds now, because the entry is new. */
   get startsAtEnd(): boolean {
     return this.entry.from === "end" && !this.deps.checkpoints.wasApplied(this.entry.path);
+  }
+
+  /**
+   * Whether `ignoreOlderThanSeconds` skips a file that has no checkpoint. Its age counts at its last change, or at the last search if that
+   * is later. Otherwise a long stop would skip the lines that were written during it.
+   */
+  isTooOld({ mtimeNs, ctimeNs }: Pick<FileStamp, "mtimeNs" | "ctimeNs">): boolean {
+    const { entry, deps, lastRunMs = 0 } = this;
+    if (entry.ignoreOlderThanSeconds === undefined) return false;
+    const nowMs = deps.clock.wallMs();
+    const searchedAtMs =
+      this.sureAtMs ?? Math.max(deps.checkpoints.appliedAtMs(entry.path) ?? nowMs, lastRunMs - REST_MAX_MS);
+    const atMs = Math.min(nowMs, Math.max(searchedAtMs, msOf(ctimeNs)));
+    return isIgnoredByAge(entry, { mtimeMs: msOf(mtimeNs), atMs });
   }
 
   get openLimits(): OpenLimits {

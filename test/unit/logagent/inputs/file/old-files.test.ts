@@ -23,7 +23,7 @@ for (const glob of ["*x.log", "*/app.log"])
       if (path !== today) utimesSync(path, 1_000, 1_000);
     }
     const found = await findFiles(compileGlob(fixture.path(glob)), {
-      ...withoutOldFiles(ENTRY, { nowMs: Date.now(), isKnown: () => false }),
+      ...withoutOldFiles(ENTRY, ({ stats }) => stats.mtimeNs === 1_000_000_000_000n),
       signal: new AbortController().signal,
       mounts: fixture.scans.mounts,
       filesMax: KEPT_MATCHES + 1,

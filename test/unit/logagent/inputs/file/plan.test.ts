@@ -22,7 +22,7 @@ const STATS = {
   mtimeNs: 2_000_000n,
   ctimeNs: 2_000_000n,
 };
-const NOW: Circumstances = { entry: {}, monotonicMs: 1_000, wallMs: 100_000 };
+const NOW: Circumstances = { isTooOld: () => false, monotonicMs: 1_000, wallMs: 100_000 };
 
 function recordWith(fields: Partial<Checkpoint>): Checkpoint {
   const content = {
@@ -68,7 +68,7 @@ interface Given {
 }
 
 const CLOSED = { lastClose: { stamp: STATS, grownAtMs: 0, flushAtMs: 2_000 } };
-const IGNORING = { entry: { ignoreOlderThanSeconds: 1 } };
+const IGNORING = { isTooOld: () => true };
 
 const TABLE: readonly (readonly [Place["kind"], string, Given, Action])[] = [
   ["live", "new", {}, "open"],

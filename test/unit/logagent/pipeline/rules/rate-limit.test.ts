@@ -99,12 +99,11 @@ suite("timeoutsOfFile()", () => {
 });
 
 suite("isIgnoredByAge()", () => {
-  test("ignores only old files that were never shipped", () => {
+  test("ignores only files that are older than the limit", () => {
     const entry = entryOf({ ignoreOlderThanSeconds: 60 });
-    const file = { mtimeMs: 1000, nowMs: 61_000, isKnown: false };
+    const file = { mtimeMs: 1000, atMs: 61_000 };
     assert.equal(isIgnoredByAge(entry, file), false);
-    assert.equal(isIgnoredByAge(entry, { ...file, nowMs: 61_001 }), true);
-    assert.equal(isIgnoredByAge(entry, { ...file, nowMs: 61_001, isKnown: true }), false);
-    assert.equal(isIgnoredByAge(entryOf(), { ...file, nowMs: 1e15 }), false);
+    assert.equal(isIgnoredByAge(entry, { ...file, atMs: 61_001 }), true);
+    assert.equal(isIgnoredByAge(entryOf(), { ...file, atMs: 1e15 }), false);
   });
 });
