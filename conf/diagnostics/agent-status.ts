@@ -168,7 +168,7 @@ export const agentStatusSchema = z.object({
     linesAcked: count,
     bytesBehind: count,
     bytesLost: count,
-    /** Losses of unknown size. Absent for older agents. */
+    /** Loss records of unknown size. Absent for older agents. */
     lossesUnknown: count.optional(),
     /** Records that `sample` left out, and that `rateLimit` skipped. They are no losses. Absent if there are none. */
     linesSampled: count.optional(),

@@ -191,6 +191,11 @@ export const NO_COUNTS: TaskCounts = {
   linesRejected: 0,
 };
 
+/** The loss records of unknown size. A `copytruncate` whose copy was found has none, although `lossesUnknown` counts it. */
+export function unknownLossRecords({ lossesUnknown, copyTruncations }: TaskCounts): number {
+  return lossesUnknown - copyTruncations;
+}
+
 export function addCounts(sum: TaskCounts, more: TaskCounts): TaskCounts {
   return {
     bytesRead: sum.bytesRead + more.bytesRead,

@@ -30,7 +30,7 @@ import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnos
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 import { earliestOf } from "../../../conf/fleet/watermark.ts";
-import type { TaskCounts, TaskStatus } from "../../inputs/task.ts";
+import { type TaskCounts, type TaskStatus, unknownLossRecords } from "../../inputs/task.ts";
 import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import { type LossRecord, lostBytes } from "../../state/losses/loss.ts";
@@ -190,7 +190,7 @@ function totalsOf(tasks: readonly TaskStatus[], others: TaskCounts): AgentStatus
     linesAcked: sum((task) => task.linesAcked),
     bytesBehind: sum((task) => task.bytesBehind),
     bytesLost: others.bytesLost + sum((task) => task.bytesLost),
-    lossesUnknown: others.lossesUnknown + sum((task) => task.lossesUnknown),
+    lossesUnknown: unknownLossRecords(others) + sum(unknownLossRecords),
     ...(linesSampled + linesSkipped > 0 && { linesSampled, linesSkipped }),
     oldestUnackedAgeMs: Math.round(
       tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0),

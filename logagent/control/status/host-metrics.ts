@@ -3,7 +3,7 @@ import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { GAP_FATES } from "../../../conf/fleet/watermark.ts";
-import { addCounts, type TaskCounts, type TaskStatus } from "../../inputs/task.ts";
+import { addCounts, type TaskCounts, type TaskStatus, unknownLossRecords } from "../../inputs/task.ts";
 import { isOpen } from "../../state/losses/ledger.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
@@ -52,10 +52,7 @@ const SUMS: readonly Metric[] = [
   {
     name: "logagent_host_unknown_loss_records_total",
     help: "Loss records of unknown size, including those for journal entries. Unlike logagent_losses_of_unknown_extent_total, it excludes ordinary copytruncate rotations.",
-    of: (scrape) => {
-      const { lossesUnknown, copyTruncations } = countsOf(scrape);
-      return lossesUnknown - copyTruncations;
-    },
+    of: (scrape) => unknownLossRecords(countsOf(scrape)),
   },
   {
     name: "logagent_host_skipped_lines_lost_total",

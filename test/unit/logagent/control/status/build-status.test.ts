@@ -336,3 +336,9 @@ test("buildStatus() keeps counting the losses of a task that has ended", () => {
     lossesUnknown: 3,
   });
 });
+
+test("buildStatus() counts no copytruncate whose copy was found as a loss", () => {
+  const tasks = () => [taskStatus({ lossesUnknown: 3, copyTruncations: 2 })];
+  const countsWithoutTask = () => ({ ...NO_COUNTS, lossesUnknown: 5, copyTruncations: 5 });
+  assert.equal(buildStatus(agentView({ tasks, countsWithoutTask })).totals.lossesUnknown, 1);
+});
