@@ -1,5 +1,5 @@
 import { compileGlob, type Glob, matcherIn, matchesAny } from "../../base/patterns/glob.ts";
-import { unambiguousActiveNames } from "../../base/patterns/rotated-names.ts";
+import { ARCHIVE_FOLDER, unambiguousActiveNames } from "../../base/patterns/rotated-names.ts";
 import type { Entry } from "./entry.ts";
 
 /** A matcher for an entry's `excludePaths`. */
@@ -17,19 +17,30 @@ export function excludedPaths({
   if (excludePaths === undefined || excludePaths.length === 0) return undefined;
   const globs = excludePaths.flatMap(compileExcluded);
   const wholeFolders = globs.filter(({ segments }) => segments.at(-1)?.kind === "any-depth");
+  // These follow their logs into an `olddir`. A pattern such as `/var/log/*` would exclude that directory's own logs too.
+  const namedLogs = globs.filter(({ segments }) => segments.at(-1)?.kind === "literal");
   // Queries arrive folder by folder, with up to 100,000 names each, so cache the last folder's matcher.
   let folder: string | undefined;
   let matches: ReturnType<typeof matcherIn>;
+  let matchesAbove: typeof matches;
   return {
     has: (path) => {
       const nameAt = path.lastIndexOf("/") + 1;
       if (folder?.length !== nameAt || !path.startsWith(folder)) {
         folder = path.slice(0, nameAt);
         matches = matcherIn(folder, globs);
+        const aboveTo = folder.lastIndexOf("/", nameAt - 2) + 1;
+        // `db-backup` has logs of its own.
+        const isOldDir = ARCHIVE_FOLDER.exec(folder.slice(aboveTo, -1))?.index === 0;
+        matchesAbove = isOldDir ? matcherIn(folder.slice(0, aboveTo), namedLogs) : undefined;
       }
-      if (matches === undefined) return false;
+      if (matches === undefined && matchesAbove === undefined) return false;
       const name = path.slice(nameAt);
-      return matches(name) || unambiguousActiveNames(name).some(matches);
+      // `mysql` may be a directory, and `app-20270101.log` a log of its own.
+      const isMoved = (log: string) =>
+        log.includes(".") && name.startsWith(log) && matchesAbove?.(log) === true;
+      const isExcluded = (log: string) => matches?.(log) === true || isMoved(log);
+      return matches?.(name) === true || unambiguousActiveNames(name).some(isExcluded);
     },
     hasAllIn: (path) => matchesAny(wholeFolders, path),
   };

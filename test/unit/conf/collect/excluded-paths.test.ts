@@ -26,6 +26,26 @@ async function apply(fixture: SourceFixture, ...entries: readonly Fields[]): Pro
 suite("excludedPaths()", () => {
   const has = (pattern: string, path: string) => excludedPaths({ excludePaths: [pattern] })?.has(path);
 
+  test("follows a named log into an olddir, but excludes no log of that directory", () => {
+    const paths = [
+      "/x/old/debug.log.1",
+      "/x/archive/debug.log.2.gz",
+      "/x/old/debug.log",
+      "/x/web/debug.log.1",
+    ];
+    assert.deepEqual(
+      paths.map((path) => has("/x/debug.log", path)),
+      [true, true, false, false],
+    );
+    for (const [pattern, path] of [
+      ["/x/*.log", "/x/old/debug.log.1"],
+      ["/x/app.log", "/x/db-backup/app.log.1"],
+      ["/x/app.log", "/x/backup/app-2027-01-08.log"],
+      ["/x/mysql", "/x/backup/mysql-20270108"],
+    ] as const)
+      assert.equal(has(pattern, path), false, path);
+  });
+
   test("excludes matching paths, including dot files and rotated names", () => {
     const yes: [string, string][] = [
       ["/x/debug.log", "/x/debug.log"],
