@@ -221,5 +221,6 @@ function isInOlderFile(one: Checkpoint, other: Checkpoint): boolean {
 
 /** A write without growth, such as a `touch`, leaves the file's last row as it was shipped. */
 function hasLoss({ account, rewrittenAtMs }: Checkpoint): boolean {
-  return account.lost + account.lossesUnknown > (rewrittenAtMs === undefined ? 0 : 1);
+  const knownRewrites = rewrittenAtMs === undefined ? 0 : 1;
+  return account.lost > 0 || account.lossesUnknown > knownRewrites;
 }

@@ -59,12 +59,6 @@ suite("not yet true: no secret is in Kafka", () => {
 suite("not yet true: only a line after lost rows is masked", () => {
   const container = { format: "text", isContainer: true, rules: { redact: true } } as const;
   knownFault(
-    "if a container's log is rewritten with the same lines, and is then rotated",
-    "only sampling and limits withhold a line",
-    "It masks after any loss record, although it has read the end of this file. A checkpoint counts its losses, but not by reason.",
-    { ...container, ops: [append, poll, { op: "truncate", repeat: true }, { op: "rotate" }, append] },
-  );
-  knownFault(
     "if a container's log is rewritten, and goes through copytruncate before the search",
     "only sampling and limits withhold a line",
     "It masks the first line of every later stream in the file, and not only that of the next.",

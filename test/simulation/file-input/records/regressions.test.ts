@@ -503,3 +503,11 @@ test("a write without growth to a container's log does not mask the first line o
     rules: { filter: "exclude" },
     ops: [append, poll, { op: "truncate", repeat: true }, { op: "rename" }, append],
   }));
+
+test("a container's log that is rewritten with the same lines and then rotated masks no line", () =>
+  assertHolds({
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    ops: [append, poll, { op: "truncate", repeat: true }, rotate, append],
+  }));
