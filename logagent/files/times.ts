@@ -64,6 +64,11 @@ export function wasRenamed({ mtimeNs, ctimeNs }: FileStamp): boolean {
   return ctimeNs > mtimeNs;
 }
 
+/** Like {@link wasRenamed}, but not for logrotate's `create`, which sets a new file's owner at once. A first write would hide that ctime. */
+export function showsRename(stats: FileStamp): boolean {
+  return stats.size > 0n ? wasRenamed(stats) : msOf(stats.ctimeNs - stats.mtimeNs) > KERNEL_TICK_MS;
+}
+
 /** The creation time, or the mtime if the file system has no creation times. */
 export function createdNs({ birthtimeNs, mtimeNs }: FileTimes): bigint {
   return birthtimeNs === 0n ? mtimeNs : birthtimeNs;

@@ -1781,7 +1781,7 @@ for (const [moved, before, path] of [
 ] as const)
   test(`a new log of ${path} is a possible loss if ${moved} is renamed, and a new log takes its path`, async (t) => {
     const agent = await start(t, { entries: [{ path: `${path}/*.log` }], before });
-    await agent.run(`echo 1 > ${path}/a.log; mv ${moved} old; ${before}; echo 2 > ${path}/a.log`);
+    await agent.run(`sleep 0.03; echo 1 > ${path}/a.log; mv ${moved} old; ${before}; echo 2 > ${path}/a.log`);
     assert.deepEqual([agent.lines(), agent.losses()], [["2"], ["a.log unknown: gone before it was opened"]]);
   });
 
@@ -1798,6 +1798,18 @@ suite("with logrotate", () => {
         assert.deepEqual([agent.lines(), agent.warnings()], [next === ":" ? ["0"] : ["0", "1"], []]);
       });
 
+  for (const [other, logs, write] of [
+    ["access.log", "access.log $PWD/a.log", "echo x >> access.log"],
+    ["an empty a-slow.log", "a-slow.log $PWD/a.log", ": >> a-slow.log"],
+    ["a new file", "a.log", "echo x > notes"],
+  ] as const)
+    test(`a log that is compressed during a stop raises no alarm beside ${other}`, async (t) => {
+      const agent = await start(t, { entries: [{ path: "a.log" }], before: "echo 0 > a.log" });
+      const rotate = logrotate(logs, "'rotate 7' create compress");
+      await agent.runWhileStopped(`echo 1 >> a.log; sleep 0.05; ${write}; ${rotate}; echo 2 >> a.log`);
+      assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2"], []]);
+    });
+
   test("a log is finished in the olddir of its earlier files after a rotation during a stop", async (t) => {
     const before = "mkdir app archive; echo 0 > app/a.log";
     const agent = await start(t, { entries: [{ path: "app/*.log" }], before });
@@ -1812,4 +1824,13 @@ test("ignoreOlderThanSeconds skips a log that was already old when it was moved 
   const agent = await start(t, { entries: [{ path: "*.log", ignoreOlderThanSeconds: 1 }] });
   await agent.runWhileStopped("echo old > x; sleep 1.1; mv x a.log; echo new > b.log; sleep 1.1");
   assert.deepEqual([agent.lines(), agent.warnings()], [["new"], []]);
+});
+
+test("a log that is compressed with xz during a stop is a possible loss, even if the archive has its last known mtime", async (t) => {
+  const agent = await start(t, { before: "echo 0 > a.log" });
+  // logrotate gives the archive the mtime from before the rotation, and a program may log that it reopens its file.
+  await agent.runWhileStopped(
+    "sleep 0.03; touch -r a.log ../before; mv a.log a.log.1; : > a.log; echo late >> a.log.1; printf '\\3757zXZ\\0 and so on' > a.log.1.xz; touch -r ../before a.log.1.xz; rm a.log.1",
+  );
+  assert.deepEqual(agent.losses(), ["a.log unknown: compressed as xz, which is not read"]);
 });

@@ -309,6 +309,6 @@ function isInSequence(
   );
 }
 
-function isNear(a: bigint, b: bigint): boolean {
+export function isNear(a: bigint, b: bigint): boolean {
   return a - b <= ROTATION_TAKES_NS && b - a <= ROTATION_TAKES_NS;
 }

@@ -27,6 +27,7 @@ import {
   lastWriteNs,
   msOf,
   type NamedFile,
+  showsRename,
   wasRenamed,
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
@@ -34,7 +35,7 @@ import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { isFuture, isSince, lastAtPathMs, successorsOwedFromMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle, UNOBSERVED_MAX_MS } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
-import { type Classification, mayBeUnrelated } from "./classify.ts";
+import { type Classification, isNear, mayBeUnrelated } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import {
   type Candidate,
@@ -335,12 +336,13 @@ export class MissedFiles {
     // A person may rename a log to any name.
     if (isOtherOutput(file, history) && (isCompressedName(path) || !wasRenamed(stats))) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
-    const isMoved =
-      wasRenamed(stats) ||
+    const mayHideRename =
       isCompressedName(path) ||
       target !== undefined ||
       hasVacatedName(file, history) ||
       (!isNamingKnown && hasGeneratedName(file, history));
+    if (!mayHideRename && !showsRename(stats) && this.#wasCompressedAtRotation(history)) return false;
+    const isMoved = mayHideRename || wasRenamed(stats);
     // Another program may have started its own log just now.
     if (!isMoved && (stats.size === 0n || extname(path) === extname(history.path))) return false;
     const lastFile = fileOfPlace(places.get(last));
@@ -363,6 +365,21 @@ export class MissedFiles {
     const isUnwatched = options.isFirst && !isDone(last) && !wasSeenEmpty;
     if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
+  }
+
+  /**
+   * Whether the last known file was compressed when the active one was created, as in one run of logrotate. Its archive doesn't show
+   * when it left the path, so every file that was created before then would seem to fit in between.
+   */
+  #wasCompressedAtRotation({ path, last, active }: History): boolean {
+    const archive = this.#candidates
+      .get(path)
+      ?.find((one) => one.origin.kind === "copy" && one.origin.checkpoint === last && isArchive(one));
+    return (
+      archive !== undefined &&
+      active !== undefined &&
+      isNear(archive.stats.birthtimeNs, active.place.stats.birthtimeNs)
+    );
   }
 
   /** Whether the path has no file, and is named like a rotated file of another log. A dated name may be a log of its own. */

@@ -17,6 +17,7 @@ import {
   keepsMtime,
   msOf,
   type NamedFile,
+  showsRename,
   wasRenamed,
 } from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
@@ -87,11 +88,9 @@ export async function findVacantPaths(
 /** Some programs never write to the bare name: `rotatelogs` writes to `app.log.20270101`, and Java to `app.log.0`. */
 function showsRotation(matches: readonly NameMatch[], view: DirectoryView): boolean {
   const files = matches.flatMap((match) => view.stat(match) ?? []).sort(byAge);
-  // logrotate also rotates empty logs. A `chmod` of a new file looks the same, except that it follows at once.
+  // logrotate also rotates empty logs.
   const wasRotatedEmpty = (file: NamedFile) =>
-    file.stats.size === 0n &&
-    msOf(file.stats.ctimeNs - file.stats.mtimeNs) > KERNEL_TICK_MS &&
-    wasRotated(file);
+    file.stats.size === 0n && showsRename(file.stats) && wasRotated(file);
   const newest = files.findLast((file) => !wasRotatedEmpty(file));
   if (newest === undefined || newest.stats.size === 0n) return false;
   // A write in the same kernel tick, or a later one, hides a rename. Then only logrotate's first number shows it.
