@@ -1785,6 +1785,20 @@ for (const [moved, before, path] of [
     assert.deepEqual([agent.lines(), agent.losses()], [["2"], ["a.log unknown: gone before it was opened"]]);
   });
 
+for (const [name, before, command] of [
+  ["is moved away and back", "mkdir -p app/log", "mv app x; mv x app"],
+  [
+    "is shared by two releases",
+    "mkdir shared app new; ln -s ../shared app/log; ln -s ../shared new/log",
+    "mv app previous; mv new app",
+  ],
+] as const)
+  test(`a new log raises no alarm if its directory ${name}`, async (t) => {
+    const agent = await start(t, { entries: [{ path: "app/log/*.log" }], before });
+    await agent.run(`echo 1 > app/log/a.log; ${command}`);
+    assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+  });
+
 suite("with logrotate", () => {
   const logrotate = (log: string, options: string) =>
     `printf '%s\\n' "$PWD/${log} {" ${options} '}' > ../conf; chmod 644 ../conf; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf`;

@@ -18,8 +18,8 @@ export type Hint =
   | {
       readonly kind: "names";
       readonly path: string;
-      /** It, or a directory above it, was renamed or deleted. So a file at one of its paths is now another file. */
-      readonly wasMoved?: boolean;
+      /** Set if it, or a directory above it, was renamed or deleted: when it got its watch, in milliseconds since the Unix epoch. */
+      readonly watchedAtMs?: number | undefined;
     }
   /** Any events may be missing at this point. */
   | { readonly kind: "overflow" };

@@ -53,6 +53,8 @@ export interface TrackedFile {
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
+  /** Set if its directory has left the path: a time at which that directory existed, in milliseconds since the Unix epoch. */
+  movedFolderMs?: number | undefined;
   /** The numbers of its first and last event. */
   readonly firstEvent: number;
   lastEvent: number;
@@ -161,10 +163,8 @@ export class NameLog {
     for (const file of this.#byPath.values()) {
       if (hint.kind === "names" && dirname(file.path) !== hint.path) continue;
       file.state = "unsure";
-      // The scan must not take a new directory's log of the same name for this file.
-      const hasLeft =
-        hint.kind === "names" && hint.wasMoved && this.pathsAfterRenames(file.path).length === 0;
-      if (hasLeft) this.loseTrack(file);
+      if (hint.kind === "names" && this.pathsAfterRenames(file.path).length === 0)
+        file.movedFolderMs ??= hint.watchedAtMs;
     }
   }
 

@@ -31,6 +31,8 @@ interface Folder {
   readonly path: string;
   readonly targets: Set<HintTarget>;
   watch?: number | undefined;
+  /** When it last got a watch, in milliseconds since the Unix epoch. */
+  watchedAtMs?: number;
   /** The watches of the directories above it. A rename of one takes it from its path. */
   above?: number[] | undefined;
   /** Whether its watch reports every change of the names at its path, as of that version of the mount table. */
@@ -252,6 +254,7 @@ export class Watcher {
     if (watch === "exhausted") this.files.makeRoom();
     if (typeof watch === "string") return false;
     folder.watch = watch;
+    folder.watchedAtMs = this.#options.clock.wallMs();
     this.#foldersOf.getOrInsertComputed(watch, () => new Set()).add(folder);
     this.#watchAbove(folder);
     if (folder.targets.size > 1) notify(folder, { kind: "names", path: folder.path });
@@ -360,7 +363,11 @@ export class Watcher {
 
   #leftPath(folder: Folder, { wasMoved = false } = {}): void {
     this.#stop(folder);
-    notify(folder, { kind: "names", path: folder.path, wasMoved });
+    notify(folder, {
+      kind: "names",
+      path: folder.path,
+      watchedAtMs: wasMoved ? folder.watchedAtMs : undefined,
+    });
   }
 
   /** A symlink's directory gets no event when the link goes, and its names would still be reported under the link's path. */

@@ -24,7 +24,7 @@ import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
-import { fileKeyOf, hasMtimeOf, isArchive, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, hasMtimeOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { NameEvents } from "../discovery/hint-relays.ts";
@@ -129,6 +129,8 @@ export class NameEvidence {
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();
     this.#drain();
     this.#reportMissedFolders(folders);
+    // Otherwise a new directory's log of the same name would be taken for the tracked file.
+    for (const file of this.#log.files) if (this.#isInReplacedFolder(file)) this.#log.loseTrack(file);
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
     // A file that was rotated during this scan must be shipped before its successor. If the scan has missed it, the path is postponed.
@@ -186,6 +188,12 @@ export class NameEvidence {
       ({ state, path, logPath, firstEvent }) =>
         firstEvent <= this.#lastOwnEvent && (state !== "unsure" || path !== logPath || !mayExist(path)),
     );
+  }
+
+  /** A directory that is older than the watch may be the same one: it was moved back, or a symlink still leads to it. */
+  #isInReplacedFolder({ state, path, movedFolderMs }: TrackedFile): boolean {
+    if (state !== "unsure" || movedFolderMs === undefined) return false;
+    return msOf(this.#statOf(dirname(path))?.birthtimeNs ?? 0n) > movedFolderMs;
   }
 
   /** Saves in a checkpoint where the events have led. */
