@@ -65,6 +65,8 @@ export interface SinkRuntime extends AsyncDisposable {
   topic(name: string): TopicStatus;
   /** Subscribes to the lines that are lost or rejected. */
   onMissing(listener: (lines: MissingLines) => void): void;
+  /** Tells the tasks their watermarks. See `TailDeps`. */
+  setOwedSince(owedSinceMs: (entry: string) => number): void;
   /** From now on, `catchUp()` works toward this goal. */
   pursue(goal: StopGoal): void;
   /** Changes the memory for lines that are read and not yet acknowledged. */
@@ -138,6 +140,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const registry = openRegistry(config, parts);
   registry.buffer.copies.load();
   let stopGoal: StopGoal | undefined;
+  let owedSinceMs: TailDeps["owedSinceMs"];
   const inLedger = (one: Checkpoint) => ({ sink: name, path: one.path, stream: streamIdOf(one) });
   const supervisor = openSupervisor(config, {
     ...parts,
@@ -148,6 +151,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     meter,
     scanned,
     onMissing,
+    owedSinceMs: (entry) => owedSinceMs?.(entry),
     watchResent: (checkpoint) => deps.ledger.watchResent(inLedger(checkpoint), checkpoint.offset),
     isRestNotOwed: (checkpoint) =>
       deps.ledger
@@ -179,6 +183,9 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     checkpoints,
     registry,
     onMissing: (listener) => missingListeners.push(listener),
+    setOwedSince(source) {
+      owedSinceMs = source;
+    },
     pursue(goal) {
       stopGoal = goal;
     },
@@ -242,6 +249,7 @@ export function openSupervisor(
     | "hashKey"
     | "stopGoal"
     | "onMissing"
+    | "owedSinceMs"
     | "watchResent"
   >,
 ): Supervisor {

@@ -135,7 +135,7 @@ export const entrySchema = z
     ),
     topic: commonFields.topic,
     excludePaths: excludePathsField.describe(
-      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it, but one with a wildcard needs a final slash, as in `/jobs/tmp*/`. Unlike in `path`, wildcards also match dot files. Excluding `debug.log` also excludes its rotated names, such as `debug.log.2.gz`. Excluding `*.gz`, `*.[0-9].log` or a directory such as `old` or `archive` doesn't keep the agent from finishing a log that was rotated to such a name. Once it knows a rotated file there, it also ships the like-named files that were rotated unseen. If you remove an exclusion, files resume at their checkpoints, but files that were both created and rotated meanwhile are not shipped.",
+      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it, but one with a wildcard needs a final slash, as in `/jobs/tmp*/`. Unlike in `path`, wildcards also match dot files. Excluding `debug.log` also excludes its rotated names, such as `debug.log.2.gz`. If that name has no wildcard, it also excludes `debug.log.1` in a subdirectory named `old`, `archive`, `backup` or the like. Excluding `*.gz`, `*.[0-9].log` or a directory such as `old` or `archive` doesn't keep the agent from finishing a log that was rotated to such a name. Once it knows a rotated file there, it also ships the like-named files that were rotated unseen. If you remove an exclusion, files resume at their checkpoints, but files that were both created and rotated meanwhile are not shipped.",
     ),
     rotated: rotatedField
       .optional()
@@ -196,7 +196,7 @@ export const entrySchema = z
       .max(10 * YEAR_SECONDS)
       .optional()
       .describe(
-        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again. A partly shipped file is never skipped, nor is one that was written while the agent was stopped.",
+        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again. A partly shipped file is never skipped, nor is one that was written since the entry's watermark, as during a restart.",
       ),
     rateLimit: commonFields.rateLimit,
     ...recordFields,

@@ -18,6 +18,8 @@ const fileSchema = hostWatermarksSchema.extend({
   running: z.array(z.string()).optional(),
   /** By key in `entries`, for those with metadata or routes. */
   routings: z.array(z.tuple([z.string(), routingSchema])).optional(),
+  /** By key in `entries`. See `OwedSince`. */
+  owedSince: z.array(z.tuple([z.string(), z.number()])).optional(),
   ledger: z.array(itemSchema).optional(),
   /** See `RunOutcome`. */
   failedSinceMs: z.number().optional(),

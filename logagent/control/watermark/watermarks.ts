@@ -18,6 +18,7 @@ import type { Supervisor } from "../../runtime/supervisor.ts";
 import { isOpen, type Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
 import { FateRecorder, qualifiedPattern, type RecordedSink, routingOf } from "./fate-recorder.ts";
+import { OwedSince } from "./owed-since.ts";
 import { byTopic, limitedTopics, publishedGaps, TOPICS_MAX } from "./summary.ts";
 import type { SavedRouting, SavedWatermarks } from "./watermark-file.ts";
 import { whyBehind } from "./why-behind.ts";
@@ -32,7 +33,7 @@ export const BEHIND_MS = 120_000;
 /** The kubelet removes these logs with their pods, so a drained node has only those of its DaemonSets and static pods. */
 const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 
-interface Sink extends RecordedSink {
+interface Sink extends RecordedSink, Pick<SinkRuntime, "setOwedSince"> {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: RecordedSink["checkpoints"] &
     Pick<SinkRuntime["checkpoints"], "onSnapshot" | "persisted">;
@@ -78,6 +79,7 @@ export class Watermarks {
   readonly #ofLastRun: Set<string>;
   /** By {@link entryKey}. The checkpoints of a removed entry don't show all topics that its backlog was meant for. */
   readonly #routings: Map<string, SavedRouting>;
+  readonly #owedSince: OwedSince;
   /** From before a task began to stop. */
   readonly #obstacles = new WeakMap<Shipper, Problem | undefined>();
   readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
@@ -92,6 +94,14 @@ export class Watermarks {
     this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
+    const isRemoved = (key: string) =>
+      !deps.sinks.some(({ name, supervisor }) => {
+        const prefix = entryKey(name, "");
+        return key.startsWith(prefix) && supervisor.entryAt(key.slice(prefix.length)) !== undefined;
+      });
+    this.#owedSince = new OwedSince(saved?.owedSince ?? [], isRemoved);
+    for (const { name, setOwedSince } of deps.sinks)
+      setOwedSince((entry) => this.#owedSince.of(entryKey(name, entry), deps.clock.wallMs()));
   }
 
   /** As of the last measurement. */
@@ -116,6 +126,7 @@ export class Watermarks {
       entries: [...this.#entries],
       routings: [...this.#routings],
       running: [...this.#ofLastRun.union(this.#running)],
+      owedSince: this.#owedSince.saved,
       ledger: this.#deps.ledger.items,
     };
   }
@@ -155,6 +166,8 @@ export class Watermarks {
     const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
     this.#liveTopics = this.#findLiveTopics(all);
+    const running = this.#entries.entries().filter(([key]) => this.#running.has(key));
+    if (ofHost.length === 0) this.#owedSince.advance(running, clock.wallMs());
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
@@ -166,6 +179,7 @@ export class Watermarks {
   /** After a final stop or `--once`, the entries owe nothing that is written later. */
   finish(): void {
     this.#running.clear();
+    this.#owedSince.advance([], this.#deps.clock.wallMs());
   }
 
   /** Call this before the tasks stop. A host without tasks would look complete. */

@@ -1834,10 +1834,28 @@ suite("with logrotate", () => {
   });
 });
 
-test("ignoreOlderThanSeconds skips a log that was already old when it was moved in during a stop", async (t) => {
-  const agent = await start(t, { entries: [{ path: "*.log", ignoreOlderThanSeconds: 1 }] });
-  await agent.runWhileStopped("echo old > x; sleep 1.1; mv x a.log; echo new > b.log; sleep 1.1");
-  assert.deepEqual([agent.lines(), agent.warnings()], [["new"], []]);
+suite("ignoreOlderThanSeconds, with a watermark from before an outage,", () => {
+  const startAtWatermark = (t: TestContext, before = ":") => {
+    const watermarkMs = Date.now();
+    const entries = [{ path: "*.log", ignoreOlderThanSeconds: 1 }];
+    return start(t, { entries, before, owedSinceMs: () => watermarkMs });
+  };
+
+  test("skips an old log that is restored, and no new one, even after a chmod", async (t) => {
+    const agent = await startAtWatermark(t);
+    await agent.runWhileStopped(
+      "echo old > b.log; touch -d yesterday b.log; sleep 0.03; echo new > c.log; sleep 1.1; chmod 600 c.log",
+    );
+    assert.deepEqual([agent.lines(), agent.warnings()], [["new"], []]);
+  });
+
+  for (const during of ["runWhileStopped", "run"] as const)
+    test(`ships a skipped log that is written again, with ${during}`, async (t) => {
+      const agent = await startAtWatermark(t, "echo old > b.log; touch -d yesterday b.log");
+      assert.deepEqual(agent.lines(), []);
+      await agent[during]("echo new >> b.log; sleep 1.1");
+      assert.deepEqual(agent.lines(), ["old", "new"]);
+    });
 });
 
 test("a log that is compressed with xz during a stop is a possible loss, even if the archive has its last known mtime", async (t) => {

@@ -22,6 +22,7 @@ export interface Setup {
   readonly stopGoal?: () => StopGoal | undefined;
   /** With it, `runWhileStopped` replaces the tasks of a running agent. */
   readonly held?: HeldFiles;
+  readonly owedSinceMs?: TailDeps["owedSinceMs"];
   readonly openFilesMax?: number;
 }
 
@@ -33,6 +34,7 @@ export async function start(
     allow = "**",
     stopGoal = () => undefined,
     held,
+    owedSinceMs,
     ...limits
   }: Setup = {},
 ) {
@@ -46,6 +48,7 @@ export async function start(
   let deps: TailDeps = {
     ...fixture.deps,
     stopGoal,
+    owedSinceMs,
     ...(held && { held }),
     openMetadata: (context) => openMetadataSource(context, undefined),
     allow: compileAllowList([fixture.path(allow)]),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { appendFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { AGENT_IP, openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
 
@@ -54,4 +55,30 @@ test("dismissing a host long after its drained stop records that it may have wri
   await logctl("put", "/logagent/web1/questions/watermark", JSON.stringify(stored));
   assert.equal((await logctl("watermark", "--dismiss", "--group=all")).code, 0);
   assert.equal(JSON.parse((await logctl("watermark", "-w", "json")).stdout).verdict, "acknowledged");
+});
+
+test("ignoreOlderThanSeconds skips no log that was written during a stop in which its entry was edited [slow]", async () => {
+  await using store = await startLogstore();
+  await using client = openClient(store.endpoint);
+  const sink = { type: "file", path: temporaryFolder("out") };
+  await using agent = await startAgent({ endpoint: store.endpoint, sink });
+  const collect = (glob: string) =>
+    client.put(
+      `/logagent/${AGENT_IP}/collect_config`,
+      JSON.stringify([{ path: `${agent.logs}/${glob}`, topic: "app", ignoreOlderThanSeconds: 1 }]),
+      { signal: AbortSignal.timeout(20_000) },
+    );
+  const shipped = () => readFileSync(`${sink.path}/app.log`, "utf8");
+  appendFileSync(`${agent.logs}/old.log`, "old\n");
+  await sleep(1_100);
+  await collect("*.log");
+  await eventually(async () => assert.match(await agent.tasks(), /\*\.log/));
+  appendFileSync(`${agent.logs}/a.log`, "one\n");
+  await eventually(async () => assert.equal(shipped(), "one\n"));
+  await agent.running().stop();
+  appendFileSync(`${agent.logs}/b.log`, "two\n");
+  await collect("**/*.log");
+  await sleep(1_100);
+  await agent.restart();
+  await eventually(async () => assert.equal(shipped(), "one\ntwo\n"));
 });

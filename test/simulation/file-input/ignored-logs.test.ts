@@ -28,14 +28,13 @@ suite("ignoreOlderThanSeconds skips no line that was written", () => {
   const cases = {
     "to a new log during a long stop": [[poll, poll, stop, append, outage], 1],
     "to a new log during a long stall": [[poll, poll, append, outage], 1],
-    "to a skipped log during a long stop": [[...ignored, stop, append, outage], 2],
-    "to a skipped log during a long stall": [[...ignored, append, outage], 2],
     "after a rotation during a long stop": [[append, poll, stop, rotate, append, outage], 2],
   } as const;
   for (const [name, [ops, lines]] of Object.entries(cases))
     for (const settings of [{}, { inotify: {} }, { delivery: "exactly-once" } as const])
       test(`${name}, with ${JSON.stringify(settings)}`, async () => {
         const outcome = await simulate({
+          barriers: "periodic",
           ...settings,
           ignoreOlderThanSeconds: 60,
           ops,

@@ -14,6 +14,7 @@ export function watermarkSink(
     scanned: new Map(),
     shipperOf: ({ entry }) => entry,
     onMissing: () => undefined,
+    setOwedSince: () => undefined,
     bufferedWithoutTask: () => [],
     checkpoints: {
       newestLosses,

@@ -1,7 +1,6 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { holdsWatermark } from "../../../../conf/diagnostics/problems.ts";
 import { KERNEL_TICK_MS, msOf } from "../../../files/times.ts";
 import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
@@ -91,7 +90,7 @@ export class Scanner {
   /** Rejects with the signal's reason. */
   async scan(options: Abortable): Promise<void> {
     const streams = this.#streams;
-    const { entry, deps, timing, problems } = this.#context;
+    const { entry, deps, timing } = this.#context;
     this.evidence.beforeScan();
     const names = timing.begin(deps.clock.monotonicMs());
     streams.settle();
@@ -133,8 +132,6 @@ export class Scanner {
     for (const [path, scans] of this.#racedScans) if (scans > RACED_SCANS_MAX) this.#stopWaiting(path);
     if (racedPaths.size > 0) timing.nextSearchMs = 0;
     if (!scanPlan.hasSearched) return;
-    if (racedPaths.size === 0 && !Iterator.from(problems.all).some(holdsWatermark))
-      this.#context.sureAtMs = atMs;
     reportAmbiguous(findings, streams);
     applySearched(findings, atMs, streams);
     forgetFinished(findings, steps, streams);

@@ -35,7 +35,7 @@ import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { VolumeMeter } from "../../shared/volume-meter.ts";
 import type { StopGoal } from "../../stop-goal.ts";
 import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
-import { REST_MAX_MS, type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
+import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { HeldFiles } from "../registry/held-files.ts";
 import type { FileRegistry } from "../registry/registry.ts";
 import { FileSettingsTable, type MetadataSource } from "./file-settings.ts";
@@ -81,6 +81,8 @@ export interface TailDeps {
   readonly stopGoal?: (() => StopGoal | undefined) | undefined;
   /** Gets the rejections and losses that are not in the loss journal. */
   readonly onMissing?: ((lines: MissingLines) => void) | undefined;
+  /** By entry path. See `OwedSince`. Undefined if this process keeps no watermarks. */
+  readonly owedSinceMs?: ((entry: string) => number | undefined) | undefined;
   /** See `AckTracker`. */
   readonly watchResent?:
     | ((checkpoint: Checkpoint) => ((from: number, to: number) => void) | undefined)
@@ -139,8 +141,6 @@ export class SourceContext {
   readonly startedAtMs: number;
   /** When an earlier task last saw a file of the entry, in milliseconds since the Unix epoch. Undefined: it has left no checkpoint. */
   readonly lastRunMs: number | undefined;
-  /** When the last search began that can have missed no file, in milliseconds since the Unix epoch. Undefined: this task has had none. */
-  sureAtMs: number | undefined;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
   /** The matching paths of binary system files, as of the last scan. */
@@ -176,17 +176,17 @@ export class SourceContext {
   }
 
   /**
-   * Whether `ignoreOlderThanSeconds` skips a file that has no checkpoint. Its age counts at its last change, or at the last search if that
-   * is later. Otherwise a long stop would skip the lines that were written during it.
+   * Whether `ignoreOlderThanSeconds` skips a file that has no checkpoint. Lines that were written since the entry's watermark are owed,
+   * however long a stop or an unreadable directory has hidden them. An older file's age counts at that time, or when it arrived.
    */
   isTooOld({ mtimeNs, ctimeNs }: Pick<FileStamp, "mtimeNs" | "ctimeNs">): boolean {
-    const { entry, deps, lastRunMs = 0 } = this;
+    const { entry, deps } = this;
     if (entry.ignoreOlderThanSeconds === undefined) return false;
     const nowMs = deps.clock.wallMs();
-    const searchedAtMs =
-      this.sureAtMs ?? Math.max(deps.checkpoints.appliedAtMs(entry.path) ?? nowMs, lastRunMs - REST_MAX_MS);
-    const atMs = Math.min(nowMs, Math.max(searchedAtMs, msOf(ctimeNs)));
-    return isIgnoredByAge(entry, { mtimeMs: msOf(mtimeNs), atMs });
+    const mtimeMs = msOf(mtimeNs);
+    const owedSinceMs = deps.owedSinceMs?.(entry.path) ?? nowMs;
+    const atMs = Math.min(nowMs, Math.max(owedSinceMs, msOf(ctimeNs)));
+    return mtimeMs < owedSinceMs && isIgnoredByAge(entry, { mtimeMs, atMs });
   }
 
   get openLimits(): OpenLimits {
