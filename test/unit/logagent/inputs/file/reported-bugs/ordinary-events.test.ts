@@ -96,9 +96,11 @@ test("a file that is created together with the next log raises no alarm", async 
 suite("an idle log gets the same lines after logrotate's copytruncate and compress", () => {
   // logrotate gives the compressed copy the mtime of the log.
   function logrotate(log: string, day: number): void {
-    copyWithMtime(log, `${log}.${day}`);
+    const { atime, mtimeMs } = statSync(log);
+    copyFileSync(log, `${log}.${day}`);
     truncateSync(log);
     compress(`${log}.${day}`, "gz");
+    utimesSync(`${log}.${day}.gz`, atime, new Date(Math.floor(mtimeMs)));
   }
 
   for (const isDown of [false, true])
