@@ -65,7 +65,7 @@ export interface SinkRuntime extends AsyncDisposable {
   topic(name: string): TopicStatus;
   /** Subscribes to the lines that are lost or rejected. */
   onMissing(listener: (lines: MissingLines) => void): void;
-  /** Tells the tasks their watermarks. See `TailDeps`. */
+  /** Provides `TailDeps.owedSinceMs`. */
   setOwedSince(owedSinceMs: (entry: string) => number): void;
   /** From now on, `catchUp()` works toward this goal. */
   pursue(goal: StopGoal): void;

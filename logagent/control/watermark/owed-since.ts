@@ -1,41 +1,41 @@
 /**
- * For each entry, the time before which it has found every file that it owes: the time at which it was added, or its watermark if that
- * is later. Times are milliseconds since the Unix epoch.
+ * For each entry with `ignoreOlderThanSeconds`, the time since which no write is skipped for its age: when the entry was added, or the
+ * last barrier for which it has found all files. Times are milliseconds since the Unix epoch.
  */
 export class OwedSince {
-  #byEntry: ReadonlyMap<string, number>;
-  readonly #isRemoved: (entry: string) => boolean;
-  /** The earliest time of the entries that were removed since the last `advance()`. */
-  #removedMs: number | undefined;
+  /** The entries of the last run that have not started in this one. */
+  readonly #lastRun: Map<string, number>;
+  readonly #running = new Map<string, number>();
+  readonly #overlaps: (a: string, b: string) => boolean;
 
-  constructor(saved: Iterable<readonly [string, number]>, isRemoved: (entry: string) => boolean) {
-    this.#byEntry = new Map(saved);
-    this.#isRemoved = isRemoved;
+  /** `overlaps` says whether two entries may select the same file. */
+  constructor(saved: Iterable<readonly [string, number]>, overlaps: (a: string, b: string) => boolean) {
+    this.#lastRun = new Map(saved);
+    this.#overlaps = overlaps;
   }
 
   get saved(): [string, number][] {
-    return [...this.#byEntry];
+    return [...this.#lastRun, ...this.#running];
   }
 
-  /** A new entry may be a removed one with an edited `path`, so it takes that entry's time. */
   of(entry: string, nowMs: number): number {
-    return Math.min(nowMs, this.#byEntry.get(entry) ?? this.#earliestRemovedMs());
+    return this.#running.getOrInsertComputed(entry, () => {
+      const ownMs = this.#lastRun.get(entry);
+      this.#lastRun.delete(entry);
+      if (ownMs !== undefined) return ownMs;
+      // Its `path` may have been edited during the stop.
+      const predecessors = this.#lastRun.entries().filter(([other]) => this.#overlaps(entry, other));
+      return predecessors.reduce((earliestMs, [, ms]) => Math.min(earliestMs, ms), nowMs);
+    });
   }
 
-  /** Takes the watermarks of all running entries. */
-  advance(watermarks: Iterable<readonly [string, number]>, nowMs: number): void {
-    this.#removedMs = undefined;
-    this.#byEntry = new Map(
-      Array.from(watermarks, ([entry, watermarkMs]) => [entry, Math.max(watermarkMs, this.of(entry, nowMs))]),
-    );
-    this.#removedMs = undefined;
+  advance(entry: string, { scannedMs, nowMs }: { readonly scannedMs: number; readonly nowMs: number }): void {
+    this.#running.set(entry, Math.max(scannedMs, this.of(entry, nowMs)));
   }
 
-  #earliestRemovedMs(): number {
-    this.#removedMs ??= this.#byEntry
-      .entries()
-      .filter(([entry]) => this.#isRemoved(entry))
-      .reduce((earliestMs, [, ms]) => Math.min(earliestMs, ms), Number.POSITIVE_INFINITY);
-    return this.#removedMs;
+  /** Forgets all other entries, so that one that returns starts anew. */
+  keepOnly(isKept: (entry: string) => boolean): void {
+    this.#lastRun.clear();
+    for (const entry of this.#running.keys()) if (!isKept(entry)) this.#running.delete(entry);
   }
 }

@@ -1,8 +1,9 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { counted } from "../../../base/text/format.ts";
-import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
+import { mayOverlap } from "../../../conf/fleet/replay.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -94,12 +95,7 @@ export class Watermarks {
     this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
-    const isRemoved = (key: string) =>
-      !deps.sinks.some(({ name, supervisor }) => {
-        const prefix = entryKey(name, "");
-        return key.startsWith(prefix) && supervisor.entryAt(key.slice(prefix.length)) !== undefined;
-      });
-    this.#owedSince = new OwedSince(saved?.owedSince ?? [], isRemoved);
+    this.#owedSince = new OwedSince(saved?.owedSince ?? [], mayShareFiles);
     for (const { name, setOwedSince } of deps.sinks)
       setOwedSince((entry) => this.#owedSince.of(entryKey(name, entry), deps.clock.wallMs()));
   }
@@ -166,8 +162,7 @@ export class Watermarks {
     const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
     this.#liveTopics = this.#findLiveTopics(all);
-    const running = this.#entries.entries().filter(([key]) => this.#running.has(key));
-    if (ofHost.length === 0) this.#owedSince.advance(running, clock.wallMs());
+    if (ofHost.length === 0) this.#owedSince.keepOnly((key) => hasAgeLimit(this.#running.get(key)?.entry));
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
@@ -179,7 +174,7 @@ export class Watermarks {
   /** After a final stop or `--once`, the entries owe nothing that is written later. */
   finish(): void {
     this.#running.clear();
-    this.#owedSince.advance([], this.#deps.clock.wallMs());
+    this.#owedSince.keepOnly(() => false);
   }
 
   /** Call this before the tasks stop. A host without tasks would look complete. */
@@ -353,6 +348,11 @@ export class Watermarks {
     );
     const key = entryKey(sink, entry.path);
     this.#running.set(key, task);
+    if (hasAgeLimit(entry))
+      this.#owedSince.advance(key, {
+        scannedMs: scanned === undefined ? 0 : this.#wallMsOf(scanned),
+        nowMs: this.#deps.clock.wallMs(),
+      });
     const routing = routingOf(entry);
     if (routing === undefined) this.#routings.delete(key);
     else this.#routings.set(key, routing);
@@ -388,6 +388,16 @@ export class Watermarks {
 
 function entryKey(sink: string, path: string): string {
   return `${sink} ${path}`;
+}
+
+/** For two {@link entryKey}s. A sink's name has no space. */
+function mayShareFiles(a: string, b: string): boolean {
+  const [pathOfA = "", pathOfB = ""] = [a, b].map((key) => key.slice(key.indexOf(" ") + 1));
+  return pathOfA === pathOfB || mayOverlap(pathOfA, pathOfB) || mayOverlap(pathOfB, pathOfA);
+}
+
+function hasAgeLimit(entry: Entry | undefined): boolean {
+  return entry !== undefined && isFileEntry(entry) && entry.ignoreOlderThanSeconds !== undefined;
 }
 
 function owedFile(

@@ -176,7 +176,7 @@ export class SourceContext {
   }
 
   /**
-   * Whether `ignoreOlderThanSeconds` skips a file that has no checkpoint. Lines that were written since the entry's watermark are owed,
+   * Whether `ignoreOlderThanSeconds` skips a file that has no checkpoint. Lines that were written since the last complete search are owed,
    * however long a stop or an unreadable directory has hidden them. An older file's age counts at that time, or when it arrived.
    */
   isTooOld({ mtimeNs, ctimeNs }: Pick<FileStamp, "mtimeNs" | "ctimeNs">): boolean {
