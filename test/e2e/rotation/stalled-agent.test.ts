@@ -1788,6 +1788,11 @@ for (const [moved, before, path] of [
 for (const [name, before, command] of [
   ["is moved away and back", "mkdir -p app/log", "mv app x; mv x app"],
   [
+    "is replaced, and gets it back",
+    "mkdir -p app/log",
+    "sleep 0.03; mv app x; mkdir -p app/log; mv x/log/a.log app/log",
+  ],
+  [
     "is shared by two releases",
     "mkdir shared app new; ln -s ../shared app/log; ln -s ../shared new/log",
     "mv app previous; mv new app",

@@ -53,8 +53,8 @@ export interface TrackedFile {
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
-  /** Set if its directory has left the path: a time at which that directory existed, in milliseconds since the Unix epoch. */
-  movedFolderMs?: number | undefined;
+  /** Set if its directory has left the path: when that directory got its watch, in milliseconds since the Unix epoch. */
+  folderWatchedAtMs?: number | undefined;
   /** The numbers of its first and last event. */
   readonly firstEvent: number;
   lastEvent: number;
@@ -164,7 +164,7 @@ export class NameLog {
       if (hint.kind === "names" && dirname(file.path) !== hint.path) continue;
       file.state = "unsure";
       if (hint.kind === "names" && this.pathsAfterRenames(file.path).length === 0)
-        file.movedFolderMs ??= hint.watchedAtMs;
+        file.folderWatchedAtMs ??= hint.watchedAtMs;
     }
   }
 

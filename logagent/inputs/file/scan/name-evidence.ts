@@ -191,9 +191,12 @@ export class NameEvidence {
   }
 
   /** A directory that is older than the watch may be the same one: it was moved back, or a symlink still leads to it. */
-  #isInReplacedFolder({ state, path, movedFolderMs }: TrackedFile): boolean {
-    if (state !== "unsure" || movedFolderMs === undefined) return false;
-    return msOf(this.#statOf(dirname(path))?.birthtimeNs ?? 0n) > movedFolderMs;
+  #isInReplacedFolder({ state, path, folderWatchedAtMs }: TrackedFile): boolean {
+    if (state !== "unsure" || folderWatchedAtMs === undefined) return false;
+    const folderCreatedNs = this.#statOf(dirname(path))?.birthtimeNs ?? 0n;
+    // A file that is older than its directory was moved there, and so may be the tracked one.
+    const wasMovedIn = (this.#statOf(path)?.birthtimeNs ?? folderCreatedNs) < folderCreatedNs;
+    return msOf(folderCreatedNs) > folderWatchedAtMs && !wasMovedIn;
   }
 
   /** Saves in a checkpoint where the events have led. */
