@@ -13,7 +13,14 @@ export function pollReadable(koffi: typeof import("koffi").default, fd: number):
   handle.stop();
   handle.unref();
   const poll: ReadablePoll = {
-    listen: (onReadable) => (onReadable ? handle.start({ readable: true }, onReadable) : handle.stop()),
+    listen(onReadable) {
+      if (onReadable === undefined) return handle.stop();
+      handle.start({ readable: true }, () => {
+        // Node continues promises only after its own callbacks. Without this one, they would wait for the next timer.
+        setImmediate(() => undefined);
+        onReadable();
+      });
+    },
     close() {
       handle.close();
       open.delete(poll);
