@@ -10,6 +10,7 @@ import { WatermarkWriter } from "../../logagent/control/watermark/watermark-writ
 import type { Barrier } from "../../logagent/inputs/barrier.ts";
 import type { Shipper } from "../../logagent/inputs/task.ts";
 import { Ledger } from "../../logagent/state/losses/ledger.ts";
+import { OwedSince } from "../../logagent/state/owed-since.ts";
 import { MemoryDisk } from "../../test/support/fakes/memory-disk.ts";
 import { watermarkSink } from "../../test/support/fakes/watermark-sink.ts";
 import { taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
@@ -49,6 +50,7 @@ export async function startWatermarks(
   const writer = await WatermarkWriter.open({
     sinks: [watermarkSink(supervisor)],
     ledger: new Ledger(),
+    owedSince: new OwedSince(clock),
     config: () => config,
     instance,
     linesAcked: clock.wallMs,

@@ -1,13 +1,14 @@
 import { rejectWhenAborted } from "../../base/async/abort.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import { SinkRuntimes, type SinkRuntimesDeps } from "../runtime/sink-runtimes.ts";
+import { OwedSince } from "../state/owed-since.ts";
 import type { RunOutcome } from "./run-outcome.ts";
 import { type Progress, Shutdown } from "./shutdown.ts";
 import type { ConfigState } from "./status/config-state.ts";
 import { WatermarkWriter, type WatermarkWriterDeps } from "./watermark/watermark-writer.ts";
 
 export interface CollectorDeps
-  extends SinkRuntimesDeps,
+  extends Omit<SinkRuntimesDeps, "owedSince">,
     Pick<WatermarkWriterDeps, "store" | "instance" | "barrierEveryMs"> {
   readonly configState: () => ConfigState;
 }
@@ -52,10 +53,12 @@ export class Collector implements AsyncDisposable {
   static async open(config: AgentConfig, deps: CollectorDeps): Promise<Collector> {
     const { configState, instance, barrierEveryMs, isAlone, store, log } = deps;
     const { disk, clock, random } = deps.platform;
-    const sinks = await SinkRuntimes.open(config, deps);
+    const owedSince = new OwedSince(clock);
+    const sinks = await SinkRuntimes.open(config, { ...deps, owedSince });
     const watermarkWriter = await WatermarkWriter.open({
       sinks: sinks.all,
       ledger: sinks.ledger,
+      owedSince,
       config: configState,
       instance,
       barrierEveryMs,

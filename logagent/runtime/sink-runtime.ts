@@ -33,6 +33,7 @@ import { streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { dataPath } from "../state/data-files.ts";
 import { DeliveryLog } from "../state/deliveries/delivery-log.ts";
 import type { Ledger } from "../state/losses/ledger.ts";
+import type { OwedSince } from "../state/owed-since.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import type { WrittenFiles } from "./own-files/written-files.ts";
 import type { Output, Platform } from "./platform.ts";
@@ -65,8 +66,6 @@ export interface SinkRuntime extends AsyncDisposable {
   topic(name: string): TopicStatus;
   /** Subscribes to the lines that are lost or rejected. */
   onMissing(listener: (lines: MissingLines) => void): void;
-  /** Provides `TailDeps.owedSinceMs`. */
-  setOwedSince(owedSinceMs: (entry: string) => number): void;
   /** From now on, `catchUp()` works toward this goal. */
   pursue(goal: StopGoal): void;
   /** Changes the memory for lines that are read and not yet acknowledged. */
@@ -89,6 +88,7 @@ export interface SinkRuntimeDeps
   readonly name: string;
   readonly heldOf?: ((sink: string) => TailDeps["held"]) | undefined;
   readonly ledger: Ledger;
+  readonly owedSince: OwedSince;
   readonly platform: Platform;
   readonly taps: Taps;
   readonly own: WrittenFiles;
@@ -140,7 +140,6 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const registry = openRegistry(config, parts);
   registry.buffer.copies.load();
   let stopGoal: StopGoal | undefined;
-  let owedSinceMs: TailDeps["owedSinceMs"];
   const inLedger = (one: Checkpoint) => ({ sink: name, path: one.path, stream: streamIdOf(one) });
   const supervisor = openSupervisor(config, {
     ...parts,
@@ -151,7 +150,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     meter,
     scanned,
     onMissing,
-    owedSinceMs: (entry) => owedSinceMs?.(entry),
+    owedSinceMs: (entry) => deps.owedSince.of(name, entry),
     watchResent: (checkpoint) => deps.ledger.watchResent(inLedger(checkpoint), checkpoint.offset),
     isRestNotOwed: (checkpoint) =>
       deps.ledger
@@ -183,9 +182,6 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     checkpoints,
     registry,
     onMissing: (listener) => missingListeners.push(listener),
-    setOwedSince(source) {
-      owedSinceMs = source;
-    },
     pursue(goal) {
       stopGoal = goal;
     },

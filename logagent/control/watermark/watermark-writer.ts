@@ -40,7 +40,7 @@ const FINISHED_TTL_SECONDS = 86_400;
 const INSTANCES_MAX = 32;
 
 export interface WatermarkWriterDeps
-  extends Pick<WatermarksDeps, "sinks" | "ledger" | "barrierEveryMs" | "clock"> {
+  extends Pick<WatermarksDeps, "sinks" | "ledger" | "owedSince" | "barrierEveryMs" | "clock"> {
   readonly config: () => ConfigState;
   readonly instance: string;
   readonly linesAcked: () => number;

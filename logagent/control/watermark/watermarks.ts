@@ -3,7 +3,6 @@ import { counted } from "../../../base/text/format.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
-import { mayOverlap } from "../../../conf/fleet/replay.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -17,9 +16,9 @@ import type { Shipper } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import { isOpen, type Ledger } from "../../state/losses/ledger.ts";
+import { entryKey, type OwedSince } from "../../state/owed-since.ts";
 import type { ConfigState } from "../status/config-state.ts";
 import { FateRecorder, qualifiedPattern, type RecordedSink, routingOf } from "./fate-recorder.ts";
-import { OwedSince } from "./owed-since.ts";
 import { byTopic, limitedTopics, publishedGaps, TOPICS_MAX } from "./summary.ts";
 import type { SavedRouting, SavedWatermarks } from "./watermark-file.ts";
 import { whyBehind } from "./why-behind.ts";
@@ -34,7 +33,7 @@ export const BEHIND_MS = 120_000;
 /** The kubelet removes these logs with their pods, so a drained node has only those of its DaemonSets and static pods. */
 const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 
-interface Sink extends RecordedSink, Pick<SinkRuntime, "setOwedSince"> {
+interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: RecordedSink["checkpoints"] &
     Pick<SinkRuntime["checkpoints"], "onSnapshot" | "persisted">;
@@ -44,6 +43,7 @@ export interface WatermarksDeps {
   readonly sinks: readonly Sink[];
   readonly config: () => Pick<ConfigState, "applied" | "failed" | "storeAway">;
   readonly ledger: Ledger;
+  readonly owedSince: OwedSince;
   /** Default: BARRIER_EVERY_MS. The simulation lowers it, because most of its scenarios are shorter. */
   readonly barrierEveryMs?: number | undefined;
   readonly clock: Clock;
@@ -80,7 +80,6 @@ export class Watermarks {
   readonly #ofLastRun: Set<string>;
   /** By {@link entryKey}. The checkpoints of a removed entry don't show all topics that its backlog was meant for. */
   readonly #routings: Map<string, SavedRouting>;
-  readonly #owedSince: OwedSince;
   /** From before a task began to stop. */
   readonly #obstacles = new WeakMap<Shipper, Problem | undefined>();
   readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
@@ -95,9 +94,7 @@ export class Watermarks {
     this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
-    this.#owedSince = new OwedSince(saved?.owedSince ?? [], mayShareFiles);
-    for (const { name, setOwedSince } of deps.sinks)
-      setOwedSince((entry) => this.#owedSince.of(entryKey(name, entry), deps.clock.wallMs()));
+    deps.owedSince.restore(saved?.owedSince ?? []);
   }
 
   /** As of the last measurement. */
@@ -122,7 +119,7 @@ export class Watermarks {
       entries: [...this.#entries],
       routings: [...this.#routings],
       running: [...this.#ofLastRun.union(this.#running)],
-      owedSince: this.#owedSince.saved,
+      owedSince: this.#deps.owedSince.saved,
       ledger: this.#deps.ledger.items,
     };
   }
@@ -151,7 +148,7 @@ export class Watermarks {
   /** Call this regularly. It also starts the next barrier when that is due. */
   measure(): readonly SourceWatermark[] {
     if (this.#frozen !== undefined) return this.#frozen;
-    const { sinks, clock, barrierEveryMs = BARRIER_EVERY_MS } = this.#deps;
+    const { sinks, owedSince, clock, barrierEveryMs = BARRIER_EVERY_MS } = this.#deps;
     if (clock.monotonicMs() - this.#barrier.monotonicMs >= barrierEveryMs)
       this.#barrier = this.#newBarrier(false);
     const ofHost = this.#ofHost();
@@ -162,7 +159,7 @@ export class Watermarks {
     const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
     this.#liveTopics = this.#findLiveTopics(all);
-    if (ofHost.length === 0) this.#owedSince.keepOnly((key) => hasAgeLimit(this.#running.get(key)?.entry));
+    if (ofHost.length === 0) owedSince.keepOnly((key) => hasAgeLimit(this.#running.get(key)?.entry));
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
@@ -174,7 +171,7 @@ export class Watermarks {
   /** After a final stop or `--once`, the entries owe nothing that is written later. */
   finish(): void {
     this.#running.clear();
-    this.#owedSince.keepOnly(() => false);
+    this.#deps.owedSince.keepOnly(() => false);
   }
 
   /** Call this before the tasks stop. A host without tasks would look complete. */
@@ -349,10 +346,7 @@ export class Watermarks {
     const key = entryKey(sink, entry.path);
     this.#running.set(key, task);
     if (hasAgeLimit(entry))
-      this.#owedSince.advance(key, {
-        scannedMs: scanned === undefined ? 0 : this.#wallMsOf(scanned),
-        nowMs: this.#deps.clock.wallMs(),
-      });
+      this.#deps.owedSince.advance(sink, entry.path, scanned === undefined ? 0 : this.#wallMsOf(scanned));
     const routing = routingOf(entry);
     if (routing === undefined) this.#routings.delete(key);
     else this.#routings.set(key, routing);
@@ -384,16 +378,6 @@ export class Watermarks {
     const { clock } = this.#deps;
     return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent };
   }
-}
-
-function entryKey(sink: string, path: string): string {
-  return `${sink} ${path}`;
-}
-
-/** For two {@link entryKey}s. A sink's name has no space. */
-function mayShareFiles(a: string, b: string): boolean {
-  const [pathOfA = "", pathOfB = ""] = [a, b].map((key) => key.slice(key.indexOf(" ") + 1));
-  return pathOfA === pathOfB || mayOverlap(pathOfA, pathOfB) || mayOverlap(pathOfB, pathOfA);
 }
 
 function hasAgeLimit(entry: Entry | undefined): boolean {

@@ -14,7 +14,6 @@ export function watermarkSink(
     scanned: new Map(),
     shipperOf: ({ entry }) => entry,
     onMissing: () => undefined,
-    setOwedSince: () => undefined,
     bufferedWithoutTask: () => [],
     checkpoints: {
       newestLosses,

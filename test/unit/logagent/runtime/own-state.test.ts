@@ -16,6 +16,7 @@ import { WrittenFiles } from "../../../../logagent/runtime/own-files/written-fil
 import { systemPlatform } from "../../../../logagent/runtime/platform.ts";
 import { SinkRuntimes } from "../../../../logagent/runtime/sink-runtimes.ts";
 import { Taps } from "../../../../logagent/runtime/taps.ts";
+import { OwedSince } from "../../../../logagent/state/owed-since.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
 import { unreadable } from "../../../support/unreadable.ts";
@@ -31,6 +32,7 @@ function openSinks(config: ReturnType<typeof configWith>): Promise<SinkRuntimes>
   return SinkRuntimes.open(config, {
     observerOf: () => ({ onError: () => undefined, onThrottle: () => undefined }),
     isAlone: () => true,
+    owedSince: new OwedSince(systemPlatform.clock),
     taps: new Taps(),
     own: WrittenFiles.open(config, { isAgent: false }),
     platform: systemPlatform,

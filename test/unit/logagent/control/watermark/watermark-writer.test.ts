@@ -16,6 +16,7 @@ import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
 import type { MissingLines } from "../../../../../logagent/inputs/missing-lines.ts";
 import { CheckpointIndex } from "../../../../../logagent/state/checkpoints/checkpoint-index.ts";
 import { Ledger } from "../../../../../logagent/state/losses/ledger.ts";
+import { OwedSince } from "../../../../../logagent/state/owed-since.ts";
 import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
@@ -74,6 +75,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
         },
       ],
       ledger: new Ledger(),
+      owedSince: new OwedSince(clock),
       config: () => host.config,
       instance: `run ${++host.runs}`,
       linesAcked: () => 0,
