@@ -16,6 +16,7 @@ import {
   type ScanQueue,
   type SourceContext,
   startPruning,
+  type TaskScheduler,
 } from "../inputs/file/public.ts";
 import type { InputDeps } from "../inputs/input.ts";
 import { openInputs } from "../inputs/kinds.ts";
@@ -51,6 +52,7 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly sink: Output["sink"];
   readonly exactlyOnce: LazyExactlyOnce;
   readonly supervisor: Supervisor;
+  readonly scheduler: TaskScheduler;
   readonly checkpoints: CheckpointStore;
   readonly deliveries: DeliveryLog | undefined;
   readonly registry: FileRegistry;
@@ -141,8 +143,10 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   registry.buffer.copies.load();
   let stopGoal: StopGoal | undefined;
   const inLedger = (one: Checkpoint) => ({ sink: name, path: one.path, stream: streamIdOf(one) });
+  const scheduler = platform.newScheduler(log, scans.mounts);
   const supervisor = openSupervisor(config, {
     ...parts,
+    scheduler,
     registry,
     sink,
     flush,
@@ -179,6 +183,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     sink,
     exactlyOnce,
     supervisor,
+    scheduler,
     checkpoints,
     registry,
     onMissing: (listener) => missingListeners.push(listener),
@@ -229,6 +234,7 @@ export function openSupervisor(
     readonly checkpoints: CheckpointStore;
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;
+    readonly scheduler: TaskScheduler;
     readonly own: WrittenFiles;
     readonly platform: Platform;
     readonly log: Logger;
@@ -251,7 +257,7 @@ export function openSupervisor(
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, isRestNotOwed, ...rest } = parts;
   const { clock, wideFilesMin } = platform;
-  const { checkpoints, scans } = parts;
+  const { checkpoints, scans, scheduler } = parts;
   // A live tail shows the lines of an entry's first sink, so that it shows each line once.
   let untapped: ReadonlySet<string> = new Set();
   const tapped = (sink: TailDeps["sink"]) => taps.wrap(sink, (path) => !untapped.has(path));
@@ -283,9 +289,8 @@ export function openSupervisor(
     return (entry, sender, start) =>
       loaded.startTask(entry, sender, (sink) => start({ sink: tapped(sink), flush }));
   };
-  const scheduler = platform.newScheduler(logger, scans.mounts);
   return new Supervisor({
-    ...openInputs({ ...deps, config, scheduler, descriptors, loadExactlyOnce }),
+    ...openInputs({ ...deps, config, descriptors, loadExactlyOnce }),
     select: (entries) => entries.filter((entry) => shipsTo(entry, name)),
     onConfig: (entries, selected, supervisor) => {
       untapped = new Set(selected.filter((one) => sinksOfEntry(one)[0] !== name).map(({ path }) => path));

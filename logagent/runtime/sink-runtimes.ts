@@ -44,6 +44,8 @@ export interface SinksView {
   recentBytesLost(): number;
   /** Lines that a rate limit skipped and that can no longer be sent, since the agent started. */
   skippedLinesLost(): number;
+  /** Since the agent started. Each sink has its own queue. */
+  inotifyOverflows(): number;
   /** What the running tasks don't count: the counts of ended tasks, and losses of files that no task owned any more. */
   countsWithoutTask(): TaskCounts;
   /** Lines that the sink has accepted and that are not acknowledged. */
@@ -154,6 +156,7 @@ export class SinkRuntimes implements AsyncDisposable {
         all.flatMap((one) => one.checkpoints.newestLosses).sort((a, b) => b.noticedAtMs - a.noticedAtMs),
       recentBytesLost: () => all.reduce((sum, one) => sum + one.checkpoints.recentBytesLost, 0),
       skippedLinesLost: () => all.reduce((sum, one) => sum + one.checkpoints.skips.linesLost, 0),
+      inotifyOverflows: () => all.reduce((sum, one) => sum + (one.scheduler.watcher?.overflows ?? 0), 0),
       countsWithoutTask: () =>
         all
           .flatMap((one) => [

@@ -70,6 +70,11 @@ const SUMS: readonly Metric[] = [
     of: ({ view }) => view.sinkErrors(),
   },
   {
+    name: "logagent_host_inotify_overflows_total",
+    help: "Overflows of the inotify queue that reports new, renamed and deleted files, across all sinks. A short-lived file may have been missed without a loss record. Raise fs.inotify.max_queued_events, and restart the agent.",
+    of: ({ view }) => view.inotifyOverflows(),
+  },
+  {
     name: "logagent_host_bytes_behind",
     help: "Backlog in bytes, across all tasks.",
     of: ({ tasks }) => tasks.reduce((sum, task) => sum + task.bytesBehind, 0),

@@ -63,6 +63,8 @@ export interface WatcherOptions {
 
 /** Shares one inotify instance among the tasks of a sink: directory watches for names, and file watches for writes. See ADR 16. */
 export class Watcher {
+  /** How often the kernel's queue has overflowed. */
+  overflows = 0;
   readonly files: FileWatches;
   readonly relays: HintRelays = new HintRelays(this);
   readonly #options: WatcherOptions;
@@ -331,6 +333,7 @@ export class Watcher {
 
   #handle(event: InotifyEvent): void {
     if (event.kind === "overflow") {
+      this.overflows += 1;
       this.#warnOfOverflow();
       this.#endFileWatches();
       for (const target of this.#ofTarget.keys()) target.hint(event);

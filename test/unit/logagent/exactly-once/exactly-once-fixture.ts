@@ -118,6 +118,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
       owners,
       checkpoints,
       scans,
+      scheduler: systemPlatform.newScheduler(logger, scans.mounts),
       own,
       platform: systemPlatform,
       log: logger,

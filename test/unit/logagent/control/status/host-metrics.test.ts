@@ -40,6 +40,7 @@ suite("hostMetricsText()", () => {
       "host_skipped_lines_lost_total 0",
       "host_dead_letters_total 3",
       "host_sink_errors_total 0",
+      "host_inotify_overflows_total 0",
       "host_bytes_behind 8",
       "host_oldest_unacked_age_seconds 2.5",
       ...["lost", "rejected", "deselected", "possibly-lost"].map(

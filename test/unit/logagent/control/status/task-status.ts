@@ -67,6 +67,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     newestLosses: () => [],
     recentBytesLost: () => 0,
     skippedLinesLost: () => 0,
+    inotifyOverflows: () => 0,
     countsWithoutTask: () => NO_COUNTS,
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
     namespaces: () => [],

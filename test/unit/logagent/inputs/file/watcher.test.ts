@@ -114,7 +114,7 @@ test("an overflow is reported and ends the file watches, and then events resume 
   assert.deepEqual([take(), onEnd.mock.callCount()], [["deleted logs/app.log"], 2]);
 });
 
-test("overflows get one warning a minute", async (context) => {
+test("overflows are all counted, and get one warning a minute", async (context) => {
   const manual = new ManualClock();
   const warn = context.mock.method(logger, "warn");
   const openInotify = async () => ({
@@ -128,6 +128,7 @@ test("overflows get one warning a minute", async (context) => {
     return warn.mock.callCount();
   };
   assert.deepEqual([0, 59_000, 1_000].map(warningsAfter), [1, 1, 2]);
+  assert.equal(watcher.overflows, 3);
 });
 
 test("events still arrive after a flood of wakeups", async (context) => {
