@@ -38,6 +38,7 @@ export class Agents {
   #backup: MemoryDisk | undefined;
   /** By id. */
   #told: ReadonlyMap<string, string> = new Map();
+  #toldStreams = "";
 
   constructor(options: AgentsOptions) {
     this.#options = options;
@@ -102,6 +103,18 @@ export class Agents {
       if (told.get(id) !== this.#told.get(id))
         this.#options.history.push(`    ${id} ${told.get(id) ?? "is gone"}`);
     this.#told = told;
+    this.#tellStreams();
+  }
+
+  /** Adds the order and the states of the streams to the history, if they have changed. */
+  #tellStreams(): void {
+    const paths = new Set(this.life?.source?.streams.all.map(({ path }) => path));
+    const streams = [...paths].flatMap((path) => path.streams);
+    const text = streams
+      .map((one) => `${one.checkpoint?.id ?? one.key} ${one.location} ${one.state}`)
+      .join(", ");
+    if (text !== this.#toldStreams) this.#options.history.push(`    streams: ${text}`);
+    this.#toldStreams = text;
   }
 
   #copyOf(disk: MemoryDisk): Promise<MemoryDisk> {
@@ -121,8 +134,19 @@ export class Agents {
 }
 
 function textOf(record: Checkpoint): string {
-  const { path, ino, offset, seen, fingerprint, leftAtMs, truncatedBy, archiveKey, writes, presence } =
-    record;
-  const life = JSON.stringify({ leftAtMs, truncatedBy, archiveKey, writes, presence });
+  const {
+    path,
+    ino,
+    offset,
+    seen,
+    fingerprint,
+    startedAtMs,
+    leftAtMs,
+    truncatedBy,
+    archiveKey,
+    writes,
+    presence,
+  } = record;
+  const life = JSON.stringify({ startedAtMs, leftAtMs, truncatedBy, archiveKey, writes, presence });
   return `${path}, inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;
 }
