@@ -18,7 +18,13 @@ import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts"
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { hasShipped } from "../state/checkpoints/stream-ids.ts";
 import type { Decoded, FilePosition } from "./format.ts";
-import { type Decided, decideMissing, type MergeDecision, type MergeOptions } from "./missing-positions.ts";
+import {
+  type Decided,
+  decideMissing,
+  type MergeDecision,
+  type MergeOptions,
+  type SeenBytes,
+} from "./missing-positions.ts";
 import { sizeAfterTruncation } from "./stream-facts.ts";
 
 export interface Merged {
@@ -63,8 +69,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
 
   // 1. Compare the two sides, before any checkpoint changes.
   const files = newestById(positions);
-  const isKnown = (id: string) => (checkpoints.get(id) ?? checkpoints.tombstones.get(id)) !== undefined;
-  const isStale = files.size === 0 || !files.keys().every(isKnown);
+  const isStale = files.size === 0 || !files.values().every((one) => knowsStream(one, checkpoints));
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
   const missing = decideMissing({ positions, files, serial: topicSerial, isStale }, options);
@@ -98,6 +103,16 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
     ({ id }) => checkpoints.get(id) !== undefined,
   );
   return { files, serial, vanished: vanished.length };
+}
+
+/** A checkpoint that was saved while its file was empty matches any content, so it has only the ID of the position's stream. */
+function knowsStream(position: FilePosition, checkpoints: CheckpointStore): boolean {
+  const { id, startedAtMs } = position.checkpoint;
+  const checkpoint = checkpoints.get(id);
+  const local = checkpoint ?? checkpoints.tombstones.get(id);
+  if (local === undefined) return false;
+  if (startedAtMs === undefined || hasSeenPosition(local, position)) return true;
+  return checkpoint === undefined ? local.account.seen > 0 : checkpoint.startedAtMs === startedAtMs;
 }
 
 /** Whether a position still describes a stream that ships exactly once. */
@@ -168,13 +183,19 @@ function decidePosition(
 /** Whether a checkpoint or a tombstone was saved after the position was written. */
 function isNewerThan(
   local: Pick<Checkpoint, "mirrored">,
-  { writer, serial }: FilePosition,
+  position: FilePosition,
   { isStale }: Merge,
 ): boolean {
-  const mirroredSerial = local.mirrored?.[writer];
-  if (mirroredSerial !== undefined && mirroredSerial >= serial) return true;
   // An offline task has followed the file further than the position shows, even if it missed the last commits.
-  return !isStale && wasChangedOffline(local);
+  return hasSeenPosition(local, position) || (!isStale && wasChangedOffline(local));
+}
+
+function hasSeenPosition(
+  { mirrored }: Pick<Checkpoint, "mirrored">,
+  { writer, serial }: FilePosition,
+): boolean {
+  const mirroredSerial = mirrored?.[writer];
+  return mirroredSerial !== undefined && mirroredSerial >= serial;
 }
 
 /** An agent that returns to an earlier agent ID finds the positions of that time. Their streams have got new file IDs since. */
@@ -280,7 +301,7 @@ function carryOut({ checkpoint, decision }: Decided, options: MergeOptions): voi
       return;
 
     case "keep-and-ship-from-start":
-      shipFromStart(checkpoint, options);
+      shipFromStart(checkpoint, decision.path, options);
       return;
 
     case "remove":
@@ -298,9 +319,10 @@ function carryOut({ checkpoint, decision }: Decided, options: MergeOptions): voi
   }
 }
 
-function shipFromStart(checkpoint: Checkpoint, options: MergeOptions): void {
+function shipFromStart(checkpoint: Checkpoint, path: string, options: MergeOptions): void {
   // A position may be of the same file, and only one of the two can stay attached to it.
   noteTruncation(checkpoint, sizeAfterTruncation(checkpoint), options);
+  commitWithoutTask(options, checkpoint, { kind: "pathReplaced", path });
   // Other files may have been at the path before this file.
   commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
   if (checkpoint.offset === 0) return;
@@ -323,11 +345,27 @@ function removeWithoutTombstone(checkpoint: Checkpoint, { checkpoints }: MergeOp
 function passOnFromRemoved(missing: readonly Decided[], options: MergeOptions): void {
   for (const { checkpoint, decision } of missing)
     if (decision.kind === "remove-and-hand-over") moveToHeldCopy(decision.to, checkpoint, options);
-  // No hash of the position verifies these sizes. If the bytes are in no file, the loss record still has their range.
-  for (const { id, size } of missing.flatMap(({ seenSize }) => seenSize ?? [])) {
+  for (const { id, ...seen } of missing.flatMap(({ seenBytes }) => seenBytes ?? [])) {
     const checkpoint = options.checkpoints.get(id);
-    if (checkpoint !== undefined) commitWithoutTask(options, checkpoint, { kind: "unreadable", size });
+    if (checkpoint !== undefined) passOnSeenBytes(seen, checkpoint, options);
   }
+}
+
+/** If these bytes are in no file, the loss record still has their range. */
+function passOnSeenBytes(
+  { size, fingerprint }: Omit<SeenBytes, "id">,
+  checkpoint: Checkpoint,
+  options: MergeOptions,
+): void {
+  if (checkpoint.seen > 0) {
+    // No hash of the position verifies this size. After a truncation it may be a later stream's, so a copy overrules it.
+    noteTruncation(checkpoint, sizeAfterTruncation(checkpoint), options);
+    commitWithoutTask(options, checkpoint, { kind: "unreadable", size });
+    return;
+  }
+  // As at a poll, the empty file may have had other streams, and only the fingerprint finds the copy of this one.
+  commitWithoutTask(options, checkpoint, { kind: "unwatched" });
+  commitWithoutTask(options, checkpoint, { kind: "observed", size, fingerprint });
 }
 
 /** The next task finds an open, deleted file by its inode. So a position must name that copy, unless the disk buffer has its bytes. */

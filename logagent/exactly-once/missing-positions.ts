@@ -8,10 +8,16 @@
  */
 
 import type { Logger } from "../../base/log/logger.ts";
+import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { isAtItsPath } from "../files/stat.ts";
 import { wasAtPath } from "../inputs/file/public.ts";
 import { keyPrefixOf } from "../outputs/output.ts";
-import { type Checkpoint, isDetached, wasCreatedOffline } from "../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  isDetached,
+  stableKeyOf,
+  wasCreatedOffline,
+} from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
@@ -55,8 +61,8 @@ export type MergeDecision =
   | { readonly kind: "keep" }
   /** The agent reports `positions-vanished`: the topic has lost the position. */
   | { readonly kind: "keep-and-report" }
-  /** The checkpoint was provisional, but no position is of its stream. */
-  | { readonly kind: "keep-and-ship-from-start" }
+  /** The checkpoint was provisional, but no position is of its stream. `path` is that of its log. */
+  | { readonly kind: "keep-and-ship-from-start"; readonly path: string }
   /** The stream's bytes are shipped, or the next scan finds them. */
   | { readonly kind: "remove" }
   /** The position `to` is of the same stream, and continues in the bytes that the agent holds for the checkpoint. */
@@ -67,8 +73,12 @@ export type MergeDecision =
 export interface Decided {
   readonly checkpoint: Checkpoint;
   readonly decision: MergeDecision;
-  /** Set if the checkpoint is removed, and has seen `size` bytes of the file whose position has this `id`. */
-  readonly seenSize?: { readonly id: string; readonly size: number } | undefined;
+  readonly seenBytes?: SeenBytes | undefined;
+}
+
+/** What a removed checkpoint has seen of the file whose position has this `id`. */
+export interface SeenBytes extends Pick<Checkpoint, "id" | "fingerprint"> {
+  readonly size: number;
 }
 
 /**
@@ -79,10 +89,11 @@ export function decideMissing(topic: Topic, options: MergeOptions): readonly Dec
   const facts = topicFactsOf(topic, options);
   const missing = [...options.checkpoints.all()].filter(({ id }) => !topic.files.has(id));
   const provisional = new Set(missing.filter((one) => isCovered(one, options) && isProvisional(one, facts)));
+  const positionsOfLog = (one: Checkpoint) => facts.positionsByPath.get(logPathOf(one, facts));
   const evidence: Evidence = {
     ...facts,
     provisionalByPath: Map.groupBy(provisional, ({ path }) => path),
-    custodies: handOverHeld([...provisional], facts.positionsByPath, options.registry),
+    custodies: handOverHeld([...provisional], positionsOfLog, options.registry),
     isRenamed: renamedFileFinder(),
   };
   return missing.map((checkpoint): Decided => {
@@ -91,7 +102,7 @@ export function decideMissing(topic: Topic, options: MergeOptions): readonly Dec
       return { checkpoint, decision: decideEstablished(checkpoint, evidence) };
     const decision = decideProvisional(checkpoint, evidence);
     if (decision.kind === "keep-and-ship-from-start") return { checkpoint, decision };
-    return { checkpoint, decision, seenSize: seenSizeToPassOn(checkpoint, evidence) };
+    return { checkpoint, decision, seenBytes: seenBytesToPassOn(checkpoint, evidence) };
   });
 }
 
@@ -106,6 +117,8 @@ interface TopicFacts extends Pick<Topic, "serial" | "isStale"> {
   /** The paths of the entries that some run has applied. */
   readonly appliedEntries: ReadonlySet<string>;
   readonly positionsByPath: ReadonlyMap<string, readonly SharedCheckpoint[]>;
+  /** By {@link stableKeyOf}. A glob such as `app.log*` may have found a position's file under another path. */
+  readonly positionsByFile: ReadonlyMap<string, readonly SharedCheckpoint[]>;
 }
 
 interface Evidence extends TopicFacts {
@@ -163,28 +176,35 @@ function decideEstablished(checkpoint: Checkpoint, evidence: Evidence): MergeDec
  */
 function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDecision {
   const positions = evidence.positionsByPath.get(checkpoint.path) ?? [];
-  const isReachedFromPosition = positions.some((position) => follows(position, checkpoint));
+  const ofFile = evidence.positionsByFile.get(stableKeyOf(checkpoint)) ?? [];
+  const keep = { kind: "keep-and-ship-from-start", path: logPathOf(checkpoint, evidence) } as const;
   // A stream that is older than a position of its path may have been shipped, and its own position deleted.
   const isNewest = !positions.some((position) => isWrittenLater(position, checkpoint));
 
-  // No scan finds bytes that only this agent holds.
+  // The other run has no file that could be this stream.
+  if (evidence.positionsByPath.size === 0) return keep;
+
   const custody = evidence.custodies.get(checkpoint);
   if (custody?.kind === "handed over") return { kind: "remove-and-hand-over", to: custody.to };
-  if (custody?.kind === "held")
-    return { kind: isNewest ? "keep-and-ship-from-start" : "remove-and-report-loss" };
-
-  // The other run has no file that could be this stream.
-  if (evidence.positionsByPath.size === 0) return { kind: "keep-and-ship-from-start" };
-
-  // The next scan finds the file: from a position, by the same search for rotated files as before, or at its path.
-  if (isReachedFromPosition) return { kind: "remove" };
+  // The search that has found this rotated file or archive finds it again, and compares it with the positions.
   if (!wasAtPath(checkpoint) && evidence.isRenamed(checkpoint)) return { kind: "remove" };
+  // No scan finds bytes that only this agent holds.
+  if (custody?.kind === "held") return isNewest ? keep : { kind: "remove-and-report-loss" };
+
+  // The next scan finds the file from a position, or at its path.
+  if (ofFile.some((position) => follows(position, checkpoint))) return { kind: "remove" };
   if (!hasLeftItsPath(checkpoint)) return { kind: "remove" };
 
   // Only this checkpoint knows the file's size, and that it was at the path. It stays unless that could ship lines twice.
   if (!isNewest) return { kind: "remove-and-report-loss" };
   if (mayHavePosition(checkpoint, evidence)) return { kind: "remove-and-report-loss" };
-  return { kind: "keep-and-ship-from-start" };
+  return keep;
+}
+
+/** Without the positions, a glob such as `app.log*` has taken the rotated files of `app.log` for logs of their own. */
+function logPathOf({ path, isCompressed }: Checkpoint, { positionsByPath }: TopicFacts): string {
+  if (isCompressed === true) return path;
+  return [path, ...unambiguousActivePaths(path)].find((log) => positionsByPath.has(log)) ?? path;
 }
 
 /** Whether a position with another ID may be of the checkpoint's stream. */
@@ -201,14 +221,14 @@ function mayHavePosition(checkpoint: Checkpoint, evidence: Evidence): boolean {
 }
 
 /** A removed checkpoint may have seen more of a file than the file's position shows. */
-function seenSizeToPassOn(checkpoint: Checkpoint, evidence: Evidence): Decided["seenSize"] {
+function seenBytesToPassOn(checkpoint: Checkpoint, evidence: Evidence): SeenBytes | undefined {
   const position = evidence.positionsByPath
     .get(checkpoint.path)
     ?.find((one) => mayBeSameStream(one, checkpoint));
   if (position === undefined) return undefined;
   if (isWrittenLater(position, checkpoint)) return undefined;
   if (isPredecessor(position, checkpoint, evidence)) return undefined;
-  return { id: position.id, size: checkpoint.seen };
+  return { id: position.id, size: checkpoint.seen, fingerprint: checkpoint.fingerprint };
 }
 
 /** Whether a truncation lies between the position's stream and the checkpoint's. */
@@ -241,6 +261,7 @@ function wasMirrored({ mirrored = {} }: Checkpoint, identity: string): boolean {
 function topicFactsOf(topic: Topic, { identity, checkpoints }: MergeOptions): TopicFacts {
   const { positions, files, serial, isStale } = topic;
   const unreadable = positions.filter(({ kind }) => kind === "unreadable");
+  const shared = [...files.values()].map(({ checkpoint }) => checkpoint);
   return {
     identity,
     serial,
@@ -249,10 +270,8 @@ function topicFactsOf(topic: Topic, { identity, checkpoints }: MergeOptions): To
     hasUnknownWriter: isNewestWriterUnknown(files, checkpoints),
     unreadableIds: new Set(unreadable.map(({ key }) => idOfKey(key))),
     appliedEntries: new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : []))),
-    positionsByPath: Map.groupBy(
-      files.values().map(({ checkpoint }) => checkpoint),
-      ({ path }) => path,
-    ),
+    positionsByPath: Map.groupBy(shared, ({ path }) => path),
+    positionsByFile: Map.groupBy(shared, stableKeyOf),
   };
 }
 

@@ -32,7 +32,7 @@ export type Custody =
 /** Gives each held stream to the position that is of the same stream, if there is one. The result lacks the streams that are not held. */
 export function handOverHeld(
   checkpoints: readonly Checkpoint[],
-  positionsByPath: ReadonlyMap<string, readonly SharedCheckpoint[]>,
+  positionsOfLog: (checkpoint: Checkpoint) => readonly SharedCheckpoint[] | undefined,
   registry: HeldFiles,
 ): ReadonlyMap<Checkpoint, Custody> {
   const { copies } = registry.buffer;
@@ -42,9 +42,9 @@ export function handOverHeld(
   registry.forEachHeld(checkpoints, (checkpoint, fd) => {
     // The deleted file itself still has the start that its copy lacks.
     if (checkpoint.offset > 0 && fstatSync(fd).nlink === 0) copies.remove(checkpoint);
-    const same = positionsByPath
-      .get(checkpoint.path)
-      ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, { fd, provisional: checkpoints }));
+    const same = positionsOfLog(checkpoint)?.find(
+      (one) => !continued.has(one) && isSameStream(one, checkpoint, { fd, provisional: checkpoints }),
+    );
     const hasRest =
       same !== undefined && (checkpoint.offset <= same.offset || copies.endOf(checkpoint) === 0);
     const isShared = hasRest && copies.share(checkpoint, same);
@@ -81,7 +81,7 @@ function pathsByStableKey(folder: string): ReadonlyMap<string, string> {
 
 function hasSeenBytesAt(path: string, checkpoint: Checkpoint): boolean {
   if (isDetached(checkpoint)) return false;
-  if (isSelectedArchive(checkpoint)) return isAtItsPath({ ...checkpoint, path });
+  if (checkpoint.isCompressed === true) return isAtItsPath({ ...checkpoint, path });
   const hasSeenBytes = (fd: number, size: number) =>
     size >= checkpoint.seen && continues(checkpoint, contentOf(fd, size));
   return peekKnown({ ...checkpoint, path }, hasSeenBytes) === true;
@@ -110,7 +110,8 @@ export function mayBeMatchedCopyOf(position: SharedCheckpoint, checkpoint: Check
 
 /** Whether the position's stream is in the checkpoint's file, and nothing shows that the file was truncated in between. */
 export function mayBeSameStream(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
-  return hasSameInode(position, checkpoint) && !hasOtherBytes(position, checkpoint);
+  if (!hasSameInode(position, checkpoint) || hasOtherBytes(position, checkpoint)) return false;
+  return sizeAfterTruncation(position) === undefined || hasLeftItsPath(checkpoint);
 }
 
 /** Whether a scan that starts from the position would ship or report all that the checkpoint has seen. */

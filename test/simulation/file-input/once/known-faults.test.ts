@@ -49,21 +49,6 @@ suite("not yet true after the data directory is lost during an outage", () => {
   );
 
   knownFault(
-    "a committed file is shipped once if `copytruncate` runs during the first scan, and the copy is compressed at once",
-    "a line has one file id",
-    "The offline task knows the stream only as an archive, and the merge keeps that checkpoint beside the position.",
-    {
-      delivery,
-      hasImage: true,
-      ops: [
-        ...[{ ...append, log: "b.log" }, poll, ackAll, ...blind],
-        { op: "poll", afterCalls: 11, during: [{ op: "copytruncate", log: "b.log", gap: false }] },
-        { op: "poll", during: [{ op: "compress", file: 0, zstd: true }] },
-      ],
-    },
-  );
-
-  knownFault(
     "if a new file is truncated between the merge and the next scan",
     "seen bytes are shipped or in a loss record",
     "The merge forgets the provisional checkpoint, which alone knows the file's size.",
@@ -80,50 +65,6 @@ suite("not yet true after the data directory is lost during an outage", () => {
         poll,
         { op: "brokers up" },
         { op: "truncate" },
-      ],
-    },
-  );
-  knownFault(
-    "a committed file is shipped once if it is moved to another log's path, and rotated there",
-    "a line has one file id",
-    "The merge compares a provisional checkpoint only with the positions of its own path.",
-    {
-      delivery,
-      glob: "**/*.log",
-      ops: [
-        append,
-        poll,
-        ackAll,
-        { op: "brokers down" },
-        rotate,
-        { op: "restore data" },
-        { op: "move back", log: "sub/c.log" },
-        poll,
-        { op: "rotate", log: "sub/c.log" },
-      ],
-    },
-  );
-  knownFault(
-    "an empty file that has got its first line raises no alarm, without creation times",
-    "a possible loss is reported only if one was possible",
-    "Neither a hash nor a creation time links the file to its position.",
-    {
-      delivery,
-      hasBirthTimes: false,
-      pollsDuringScan: 2,
-      ops: [
-        {
-          op: "poll",
-          during: [
-            { op: "delete", log: "b.log" },
-            { op: "create", log: "b.log" },
-          ],
-        },
-        ackAll,
-        { op: "brokers down" },
-        { op: "append", log: "b.log" },
-        { op: "lose data" },
-        poll,
       ],
     },
   );

@@ -21,6 +21,7 @@ const down = { op: "brokers down" } as const;
 const up = { op: "brokers up" } as const;
 const crash = { op: "crash" } as const;
 const loseData = { op: "lose data" } as const;
+const restoreData = { op: "restore data" } as const;
 const ack = { op: "ack" } as const;
 
 const holds = (scenario: Scenario) => assertHolds({ ...scenario, delivery: "exactly-once" });
@@ -62,6 +63,52 @@ suite("a loss record survives a crash right after the commit that passes the los
     for (const polls of [[poll], [poll, poll]])
       await holds({ ops: [...shipped, append, truncate, ...polls, ackAll, crash] });
   });
+});
+
+suite("after a restore of the data directory during an outage, a committed file is not shipped again from its archive", () => {
+  const backUp = { op: "back up data" } as const;
+  const compress = { op: "compress" } as const;
+
+  for (const rotation of [rotate, copytruncate]) {
+    test(`if the backup knows the file only as empty, with ${rotation.op}`, () =>
+      holds({
+        ops: [
+          { op: "create" },
+          poll,
+          ackAll,
+          poll,
+          backUp,
+          ...shipped,
+          down,
+          rotation,
+          compress,
+          restoreData,
+          poll,
+        ],
+      }));
+
+    test(`if the backup knows only the file before it, with ${rotation.op}`, () =>
+      holds({
+        ops: [
+          ...shipped,
+          backUp,
+          rotation,
+          poll,
+          poll,
+          ...shipped,
+          poll,
+          ackAll,
+          poll,
+          ackAll,
+          down,
+          rotation,
+          compress,
+          restoreData,
+          poll,
+          poll,
+        ],
+      }));
+  }
 });
 
 suite("after a start without checkpoints during an outage", () => {
@@ -107,6 +154,69 @@ suite("after a start without checkpoints during an outage", () => {
       for (const more of [[], [append, poll]])
         await holds({ ops: [...shipped, ...blind, ...more, copytruncate, poll, poll, { op }, poll] });
   });
+
+  test("a committed file is shipped once if `copytruncate` runs during the first scan, and the copy is compressed at once", () =>
+    holds({
+      hasImage: true,
+      ops: [
+        ...[{ ...append, log: "b.log" }, poll, ackAll, down, loseData],
+        { op: "poll", afterCalls: 11, during: [{ op: "copytruncate", log: "b.log", gap: false }] },
+        { op: "poll", during: [{ op: "compress", file: 0, zstd: true }] },
+      ],
+    }));
+
+  test("a committed file is shipped once if it is moved to another log's path, and rotated there", () =>
+    holds({
+      glob: "**/*.log",
+      ops: [
+        ...[append, poll, ackAll, down, rotate, restoreData],
+        { op: "move back", log: "sub/c.log" },
+        poll,
+        { op: "rotate", log: "sub/c.log" },
+      ],
+    }));
+
+  test("a committed file is shipped once if the glob finds it under its rotated name, and it is renamed again", () =>
+    holds({
+      glob: "*.log*",
+      ops: [...shipped, rotate, poll, ...blind, { op: "rename", log: "a.log.1", to: "a.log.2" }, poll],
+    }));
+
+  test("an empty file that has got its first line raises no alarm, without creation times", () =>
+    holds({
+      hasBirthTimes: false,
+      pollsDuringScan: 2,
+      ops: [
+        {
+          op: "poll",
+          during: [
+            { ...remove, log: "b.log" },
+            { op: "create", log: "b.log" },
+          ],
+        },
+        ...[ackAll, down, { ...append, log: "b.log" }, loseData, poll],
+      ],
+    }));
+
+  test("the size of a later stream is no loss of the committed one, whose copy is found", async () => {
+    const later = [...shipped, down, copytruncate, { ...append, lines: 3 }, loseData, poll];
+    for (const rest of [
+      [up, copytruncate],
+      [copytruncate, poll],
+    ]) {
+      const { violation, transcript } = await simulate({
+        delivery: "exactly-once",
+        ops: [...later, ...rest],
+      });
+      assert.equal(violation, undefined);
+      assert.doesNotMatch(transcript.join("\n"), /"loss":\{[^}]*"to":\d/);
+    }
+  });
+
+  test("the size of a copied stream is no loss of a position that has no bytes", () =>
+    holds({
+      ops: [{ op: "create" }, poll, ackAll, { ...append, lines: 3 }, ...blind, copytruncate, append, poll],
+    }));
 
   test("a large `copytruncate` copy that is deleted just before the brokers return is shipped", () =>
     holds({
