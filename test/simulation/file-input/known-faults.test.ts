@@ -426,16 +426,6 @@ suite("not yet true: a file keeps its id", () => {
 
 suite("not yet true: the files of a log keep their order", () => {
   knownFault(
-    "if a log is deleted, and the next one is copied over a copy that is still open",
-    "the files of a log arrive in order",
-    "The new copy takes the place of the old one, although the deleted file came between them.",
-    {
-      naming: "reused",
-      ops: [poll, append, copytruncate, append, poll, { op: "delete" }, append, copytruncate],
-      inotify: {},
-    },
-  );
-  knownFault(
     "if a deleted file holds the last descriptor",
     "the files of a log arrive in order",
     "It reads the newer file first, because closing it would lose lines.",

@@ -1438,3 +1438,10 @@ suite("a log that is renamed within its glob, and is then rotated by copytruncat
     assert.ok(outcome.losses <= 1, outcome.transcript.join("\n"));
   });
 });
+
+test("the files of a log keep their order if it is deleted, and the next one is copied over a copy that is still open", () =>
+  assertHolds({
+    naming: "reused",
+    ops: [poll, append, copytruncate, append, poll, { op: "delete" }, append, copytruncate],
+    inotify: {},
+  }));

@@ -315,7 +315,9 @@ export class Origins {
       isOfActive && query.active !== undefined
         ? originOfActiveCopy({ size: digest.size, madeNs: lastWriteNs(stats) }, query.active, this.#context)
         : NEW;
-    return origin === NEW ? this.#asNew(archive) : origin;
+    if (origin !== NEW) return origin;
+    // A compressor that has finished meanwhile has set the mtime that orders the archive.
+    return fstatSync(fd, { bigint: true }).mtimeNs === query.stats.mtimeNs ? this.#asNew(archive) : CHANGING;
   }
 
   /** A large archive is not decompressed while it grows, unless the plain file beside it got its name later. */

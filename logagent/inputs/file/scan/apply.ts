@@ -123,7 +123,10 @@ function applyCopy(
       sentTo,
     });
     const stream = streams.of(checkpoint);
-    if (stream !== undefined) stream.hasSentPastArchive = (digest?.size ?? 0) < sentTo;
+    if (stream !== undefined) {
+      stream.hasSentPastArchive = (digest?.size ?? 0) < sentTo;
+      orderByArchive(stream, copy, streams);
+    }
     if (isOriginalGone) addResult(checkpoint, { kind: "compressed", path, stats }, findings);
     return;
   }
@@ -135,6 +138,17 @@ function applyCopy(
   }
   if (resumes) findings.scanResults.delete(checkpoint.id);
   addFileResult(copy, resumes ? checkpoint : skipCopy(copy, { checkpoint, digest }, streams), findings);
+}
+
+/**
+ * logrotate gives an archive the mtime from before the rotation. A stream whose first line came after its rename would otherwise
+ * look newer than the archive of the next one.
+ */
+function orderByArchive(stream: Stream, { stats }: NamedFile, streams: Streams): void {
+  const { checkpoint, path } = stream;
+  const mtimeMs = msOf(stats.mtimeNs);
+  if (checkpoint?.startedAtMs === undefined || checkpoint.startedAtMs <= mtimeMs) return;
+  streams.dispatch(checkpoint, { kind: "ordered", startedAtMs: path.startTimeFor(stream, mtimeMs) });
 }
 
 /** Ends the streams that a file had before a copy was written over it. */

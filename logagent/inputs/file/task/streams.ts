@@ -271,6 +271,11 @@ export class Streams {
     const stamp = file?.isDecompressed === false ? unlessSystemError(() => file.stamp()) : undefined;
     const lastKnownMs = file?.mtimeMs ?? Math.max(age.writtenMs, checkpoint.writtenAtMs ?? 0);
     const [mtimeMs, nowMs] = [stamp ? msOf(stamp.mtimeNs) : lastKnownMs, this.context.deps.clock.wallMs()];
+    // A file that was placed while it was empty may have been written after its rename.
+    if (!stream.isActive && stamp !== undefined) {
+      stream.age = { ...age, writtenMs: mtimeMs };
+      path.insert(stream);
+    }
     const startedAtMs = path.startTimeFor(stream, isFuture(mtimeMs, nowMs) ? nowMs : mtimeMs);
     this.dispatch(checkpoint, { kind: "ordered", startedAtMs });
   }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import {
   REST_MAX_MS,
@@ -86,6 +86,27 @@ suite("an archive with the mtime that its log had before the rotation", () => {
       await fixture.stop(running);
     });
   }
+
+  test("follows the previous file, if a stalled agent finds that each has only a line from its reopening", async () => {
+    await using fixture = await openCase();
+    const log = fixture.path("app.log");
+    writeFileSync(log, "");
+    const running = fixture.start({ path: log });
+    await fixture.run(running, 1_000);
+    for (const line of numbered("app", 0, 2)) {
+      await kernelTick();
+      const writtenAt = new Date(Math.floor(statSync(log).mtimeMs));
+      if (existsSync(`${log}.1.gz`)) renameSync(`${log}.1.gz`, `${log}.2.gz`);
+      renameSync(log, `${log}.1`);
+      writeFileSync(log, "");
+      await kernelTick();
+      appendFileSync(`${log}.1`, text([line]));
+      await compressAsLogrotate(fixture, writtenAt);
+    }
+    await fixture.run(running, SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 2));
+    await fixture.stop(running);
+  });
 });
 
 suite("an empty log that is written, copied and truncated between two polls", () => {
