@@ -343,17 +343,23 @@ function removeWithoutTombstone(checkpoint: Checkpoint, { checkpoints }: MergeOp
 
 /** Gives the held files and the seen sizes of removed checkpoints to the checkpoints of the same streams. */
 function passOnFromRemoved(missing: readonly Decided[], options: MergeOptions): void {
-  for (const { checkpoint, decision } of missing)
-    if (decision.kind === "remove-and-hand-over") moveToHeldCopy(decision.to, checkpoint, options);
-  for (const { id, ...seen } of missing.flatMap(({ seenBytes }) => seenBytes ?? [])) {
-    const checkpoint = options.checkpoints.get(id);
-    if (checkpoint !== undefined) passOnSeenBytes(seen, checkpoint, options);
+  const heldFor = new Map<string, Checkpoint>();
+  for (const { checkpoint, decision } of missing) {
+    if (decision.kind !== "remove-and-hand-over") continue;
+    moveToHeldCopy(decision.to, checkpoint, options);
+    heldFor.set(decision.to.id, checkpoint);
+  }
+  for (const { checkpoint: removed, seenBytes } of missing) {
+    // If a position continues in another checkpoint's bytes, this one was of a later stream.
+    if (seenBytes === undefined || (heldFor.get(seenBytes.id) ?? removed) !== removed) continue;
+    const checkpoint = options.checkpoints.get(seenBytes.id);
+    if (checkpoint !== undefined) passOnSeenBytes(seenBytes, checkpoint, options);
   }
 }
 
 /** If these bytes are in no file, the loss record still has their range. */
 function passOnSeenBytes(
-  { size, fingerprint }: Omit<SeenBytes, "id">,
+  { size, fingerprint }: SeenBytes,
   checkpoint: Checkpoint,
   options: MergeOptions,
 ): void {

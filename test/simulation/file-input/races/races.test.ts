@@ -28,6 +28,22 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(138)).violation, undefined);
   });
 
+  test("does not give a later stream's size to a position that continues in a deleted copy", async () => {
+    assert.equal((await runRace(14025)).violation, undefined);
+  });
+
+  test("keeps the order if an empty log is rotated twice while it is being reopened", async () => {
+    assert.equal((await runRace(403)).violation, undefined);
+  });
+
+  test("keeps the order if a compressor finishes while its archive is being compared", async () => {
+    assert.equal((await runRace(1910)).violation, undefined);
+  });
+
+  test("keeps the order if a rotated file was still empty when it was opened", async () => {
+    assert.equal((await runRace(3844)).violation, undefined);
+  });
+
   test("is caught if it forgets which content a copy has [slow]", async (t) => {
     changeEvents(t.mock, (event) => (event.kind === "copyFound" ? { kind: "ended" } : event));
     for (let seed = 1; seed <= RACES; seed += 1)
