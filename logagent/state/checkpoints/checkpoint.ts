@@ -146,7 +146,7 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly selected?: { readonly to: number; readonly topic: string };
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly reusedAtMs?: number;
-  /** Orders the streams of a path: the mtime when its first bytes were seen, adjusted to lie between its neighbors. */
+  /** Orders the streams of a path: the mtime when its first bytes were seen, or that of its archive if earlier, adjusted to lie between its neighbors. */
   readonly startedAtMs?: number;
   /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
   readonly unclear?: readonly string[];

@@ -1445,3 +1445,29 @@ test("the files of a log keep their order if it is deleted, and the next one is 
     ops: [poll, append, copytruncate, append, poll, { op: "delete" }, append, copytruncate],
     inotify: {},
   }));
+
+test("the bytes of a log that was empty before a stop are reported if it is truncated right after the first scan", async () => {
+  const reopened: Operation[] = [
+    { op: "create" },
+    poll,
+    ackAll,
+    stop,
+    append,
+    copytruncate,
+    append,
+    start,
+    poll,
+  ];
+  const outcome = await simulate({ ops: [...reopened, truncate, poll] });
+  assert.equal(outcome.violation, undefined, report(outcome));
+  assert.match(outcome.transcript.join("\n"), /"from":0,"to":21/);
+});
+
+test("a late write does not put a rotated file behind the next one", async () => {
+  const late = { op: "append to rotated" } as const;
+  const outcome = await simulate({
+    ops: [{ op: "create" }, poll, rotate, poll, late, append, rotate, { ...late, file: 1 }, poll],
+  });
+  const sent = outcome.transcript.filter((line) => line.includes("sent ")).join("\n");
+  assert.deepEqual(sent.match(/line \d+/g), ["line 1", "line 3", "line 2"]);
+});

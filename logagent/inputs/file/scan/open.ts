@@ -348,13 +348,10 @@ function resumePlain(
   let isCopied: boolean | undefined = false;
   const mayRepeat = isKnown && (checkpoint.seen <= REPEAT_BYTES_MAX || checkpoint.seen === probe.size);
   if (isActive && (wasBlank || mayRepeat) && isCompared) {
-    const head =
-      isKnown && wasBlank ? sampleHead(probe, writtenSize(probe, probe.size), checkpoint) : undefined;
+    if (isKnown && wasBlank) observeHead(probe, writtenSize(probe, probe.size), checkpoint, streams);
     const isWritten = Math.ceil(msOf(statOpenFile(fd).mtimeNs)) !== checkedMtimeMs;
     isCopied = isWritten && isCopiedSince(checkpoint, checkedMtimeMs, context);
     if (!wasBlank) isCopied ??= false;
-    // After a copy, these bytes and the file's mtime may be of two streams.
-    if (head !== undefined && isCopied !== true) streams.dispatch(checkpoint, { kind: "observed", ...head });
   }
   if (isCopied !== false || (last === undefined ? isRaced || !isActive : isRaced && isActive))
     streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: lastSeenMs ?? neverAtPathMs(checkpoint) });

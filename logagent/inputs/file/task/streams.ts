@@ -13,7 +13,7 @@ import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
 import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
 import { UNKNOWN_AGE } from "../stream/age.ts";
-import { isFuture } from "../stream/blind-window.ts";
+import { isFuture, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle, SAVE_IDLE_MS } from "../stream/idle-rule.ts";
 import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
 import type { Location, StreamEvent } from "../stream/transitions.ts";
@@ -271,8 +271,8 @@ export class Streams {
     const stamp = file?.isDecompressed === false ? unlessSystemError(() => file.stamp()) : undefined;
     const lastKnownMs = file?.mtimeMs ?? Math.max(age.writtenMs, checkpoint.writtenAtMs ?? 0);
     const [mtimeMs, nowMs] = [stamp ? msOf(stamp.mtimeNs) : lastKnownMs, this.context.deps.clock.wallMs()];
-    // A file that was placed while it was empty may have been written after its rename.
-    if (!stream.isActive && stamp !== undefined) {
+    // Only its mtime has placed a file that was never seen at its path, and it may have been written since.
+    if (!stream.isActive && stamp !== undefined && !wasAtPath(checkpoint)) {
       stream.age = { ...age, writtenMs: mtimeMs };
       path.insert(stream);
     }

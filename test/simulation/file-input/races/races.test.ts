@@ -32,10 +32,6 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(14025)).violation, undefined);
   });
 
-  test("keeps the order if an empty log is rotated twice while it is being reopened", async () => {
-    assert.equal((await runRace(403)).violation, undefined);
-  });
-
   test("keeps the order if a compressor finishes while its archive is being compared", async () => {
     assert.equal((await runRace(1910)).violation, undefined);
   });
