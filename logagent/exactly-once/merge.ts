@@ -112,7 +112,8 @@ function knowsStream(position: FilePosition, checkpoints: CheckpointStore): bool
   const local = checkpoint ?? checkpoints.tombstones.get(id);
   if (local === undefined) return false;
   if (startedAtMs === undefined || hasSeenPosition(local, position)) return true;
-  return checkpoint === undefined ? local.account.seen > 0 : checkpoint.startedAtMs === startedAtMs;
+  if (checkpoint === undefined) return local.account.seen > 0;
+  return checkpoint.offset > 0 || checkpoint.startedAtMs === startedAtMs;
 }
 
 /** Whether a position still describes a stream that ships exactly once. */

@@ -28,6 +28,7 @@ import {
   type HeldFiles,
   handOverHeld,
   hasLeftItsPath,
+  hasOtherBytes,
   isOtherStream,
   mayBeCopyOf,
   mayBeMatchedCopyOf,
@@ -89,12 +90,14 @@ export function decideMissing(topic: Topic, options: MergeOptions): readonly Dec
   const facts = topicFactsOf(topic, options);
   const missing = [...options.checkpoints.all()].filter(({ id }) => !topic.files.has(id));
   const provisional = new Set(missing.filter((one) => isCovered(one, options) && isProvisional(one, facts)));
-  const positionsOfLog = (one: Checkpoint) => facts.positionsByPath.get(logPathOf(one, facts));
+  const logPathOf = (one: Checkpoint) => originalPathOf(one, facts, options) ?? one.path;
+  const positionsOfLog = (one: Checkpoint) => facts.positionsByPath.get(logPathOf(one));
   const evidence: Evidence = {
     ...facts,
     provisionalByPath: Map.groupBy(provisional, ({ path }) => path),
     custodies: handOverHeld([...provisional], positionsOfLog, options.registry),
     isRenamed: renamedFileFinder(),
+    logPathOf,
   };
   return missing.map((checkpoint): Decided => {
     if (!isCovered(checkpoint, options)) return { checkpoint, decision: { kind: "keep" } };
@@ -127,6 +130,8 @@ interface Evidence extends TopicFacts {
   readonly custodies: ReadonlyMap<Checkpoint, Custody>;
   /** Whether the file has another name in its folder, and still has the seen bytes. */
   readonly isRenamed: (checkpoint: Checkpoint) => boolean;
+  /** The checkpoint's path, unless {@link originalPathOf} corrects it. */
+  readonly logPathOf: (checkpoint: Checkpoint) => string;
 }
 
 /** The topic does not cover files that ship at least once, or did until their entry was removed. */
@@ -177,7 +182,7 @@ function decideEstablished(checkpoint: Checkpoint, evidence: Evidence): MergeDec
 function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDecision {
   const positions = evidence.positionsByPath.get(checkpoint.path) ?? [];
   const ofFile = evidence.positionsByFile.get(stableKeyOf(checkpoint)) ?? [];
-  const keep = { kind: "keep-and-ship-from-start", path: logPathOf(checkpoint, evidence) } as const;
+  const keep = { kind: "keep-and-ship-from-start", path: evidence.logPathOf(checkpoint) } as const;
   // A stream that is older than a position of its path may have been shipped, and its own position deleted.
   const isNewest = !positions.some((position) => isWrittenLater(position, checkpoint));
 
@@ -186,8 +191,15 @@ function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDec
 
   const custody = evidence.custodies.get(checkpoint);
   if (custody?.kind === "handed over") return { kind: "remove-and-hand-over", to: custody.to };
-  // The search that has found this rotated file or archive finds it again, and compares it with the positions.
-  if (!wasAtPath(checkpoint) && evidence.isRenamed(checkpoint)) return { kind: "remove" };
+  if (!wasAtPath(checkpoint) && evidence.isRenamed(checkpoint)) {
+    // The next search finds this rotated file or archive again, and compares it with the positions of its log. Without those, it
+    // looks back only a day. A held archive may be deleted first, so it stays unless a position may have its bytes.
+    const isKept =
+      positions.length === 0
+        ? ofFile.length === 0
+        : custody !== undefined && positions.every((one) => hasOtherBytes(one, checkpoint));
+    return isKept ? keep : { kind: "remove" };
+  }
   // No scan finds bytes that only this agent holds.
   if (custody?.kind === "held") return isNewest ? keep : { kind: "remove-and-report-loss" };
 
@@ -202,9 +214,18 @@ function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDec
 }
 
 /** Without the positions, a glob such as `app.log*` has taken the rotated files of `app.log` for logs of their own. */
-function logPathOf({ path, isCompressed }: Checkpoint, { positionsByPath }: TopicFacts): string {
-  if (isCompressed === true) return path;
-  return [path, ...unambiguousActivePaths(path)].find((log) => positionsByPath.has(log)) ?? path;
+function originalPathOf(
+  checkpoint: Checkpoint,
+  { positionsByPath }: TopicFacts,
+  { ownerOf }: MergeOptions,
+): string | undefined {
+  const { path, isCompressed } = checkpoint;
+  if (isCompressed === true || positionsByPath.has(path)) return undefined;
+  // `app-2027-01-08.log` may be a log of its own, and another entry has other rules.
+  const isOfEntry = (position: SharedCheckpoint) => ownerOf(position) === ownerOf(checkpoint);
+  const isOriginal = (log: string) =>
+    path.startsWith(log) && positionsByPath.get(log)?.some(isOfEntry) === true;
+  return unambiguousActivePaths(path).find(isOriginal);
 }
 
 /** Whether a position with another ID may be of the checkpoint's stream. */

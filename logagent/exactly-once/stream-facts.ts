@@ -108,7 +108,7 @@ export function mayBeMatchedCopyOf(position: SharedCheckpoint, checkpoint: Check
   return !hasOtherBytes(position, checkpoint) && sizeAfterTruncation(position) !== undefined;
 }
 
-/** Whether the position's stream is in the checkpoint's file, and nothing shows that the file was truncated in between. */
+/** Whether the position's stream was in the checkpoint's file, and neither the hashes nor that file show that the two differ. */
 export function mayBeSameStream(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
   if (!hasSameInode(position, checkpoint) || hasOtherBytes(position, checkpoint)) return false;
   return sizeAfterTruncation(position) === undefined || hasLeftItsPath(checkpoint);
@@ -149,7 +149,7 @@ export function beganAfter(
 }
 
 /** Hashes of different lengths cannot be compared, but a stream does not get shorter. The checkpoint must be the later of the two. */
-function hasOtherBytes(position: SharedCheckpoint, { fingerprint, seen }: Checkpoint): boolean {
+export function hasOtherBytes(position: SharedCheckpoint, { fingerprint, seen }: Checkpoint): boolean {
   if (fingerprint.length === 0 || fingerprint.hash === position.fingerprint.hash) return false;
   return fingerprint.length === position.fingerprint.length || seen < position.fingerprint.length;
 }

@@ -182,6 +182,29 @@ suite("after a start without checkpoints during an outage", () => {
       ops: [...shipped, rotate, poll, ...blind, { op: "rename", log: "a.log.1", to: "a.log.2" }, poll],
     }));
 
+  test("a decompressed archive is shipped if it is deleted between the merge and the next search", async () => {
+    const found: Operation[] = [
+      rotate,
+      append,
+      rotate,
+      { op: "compress" },
+      poll,
+      poll,
+      { op: "poll", ms: 5_000 },
+    ];
+    const ops: Operation[] = [...shipped, ...blind, ...found, up, { op: "delete archives" }, poll];
+    const { violation, transcript } = await simulate({ delivery: "exactly-once", ops });
+    assert.equal(violation, undefined);
+    assert.match(transcript.join("\n"), /sent .*line 2 /);
+  });
+
+  test("the rotated file of a new log is shipped if the outage lasts more than a day", async () => {
+    const rotated = [append, rotate].map((op) => ({ ...op, log: "b.log" }));
+    const nextDay = { op: "poll", ms: 25 * 3_600_000 } as const;
+    for (const more of [[], [{ op: "compress" } as const]])
+      await isLossless({ ops: [...shipped, ...blind, ...rotated, ...more, poll, poll, nextDay, poll] });
+  });
+
   test("an empty file that has got its first line raises no alarm, without creation times", () =>
     holds({
       hasBirthTimes: false,

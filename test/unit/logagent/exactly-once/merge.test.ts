@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
+import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { mergePositions } from "../../../../logagent/exactly-once/merge.ts";
 import type { HeldFiles } from "../../../../logagent/exactly-once/stream-facts.ts";
@@ -102,6 +102,33 @@ suite("Merging positions", { concurrency: true }, () => {
     await fixture.arrived();
     assert.equal(agent.checkpoints.get(id)?.seen, 9);
   });
+
+  for (const [glob, name] of [
+    ["app-*.log", "app-2027-01-08.log"],
+    ["app.log.*", "app.log.1"],
+  ]) {
+    test(`leaves ${name} with its own entry, although the topic knows only app.log [slow]`, async () => {
+      await using fixture = new ExactlyOnceFixture();
+      const audit = { path: fixture.path(glob), topic: "audit" };
+      fixture.write();
+      const first = await fixture.start({});
+      first.apply({}, audit);
+      await fixture.arrived();
+      await eventually(() => assert.ok(first.checkpoints.wasApplied(audit.path)));
+      fixture.write();
+      await fixture.arrived();
+      await first.stop();
+
+      fixture.setFolder("data");
+      const agent = await fixture.startOffline({});
+      agent.apply({}, audit);
+      writeFileSync(fixture.path(name), "audit line\n");
+      await eventually(() => assert.ok(agent.checkpoints.hasPath(fixture.path(name))));
+      rmSync(fixture.path(name));
+      fixture.broker.hooks = {};
+      await eventually(() => assert.deepEqual(fixture.broker.lines("audit"), ["audit line"]));
+    });
+  }
 
   test("waits for a task that is still draining [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
