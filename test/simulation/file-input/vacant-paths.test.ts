@@ -12,6 +12,10 @@ const UNSEEN: Record<string, readonly Operation[]> = {
   "while no agent runs": [stop, append, noCreate],
   twice: [stop, append, noCreate, append, noCreate],
   "and an empty log after it": [stop, append, rotate, { op: "wait", ms: 100 }, noCreate],
+  "and written after an empty log's rotation": [
+    ...[stop, append, rotate, { op: "wait", ms: 100 } as const, noCreate],
+    { op: "append to rotated", file: 1 },
+  ],
   "and compressed": [stop, append, noCreate, { op: "compress" }],
   "after a crash has lost its checkpoint": [append, { op: "crash", afterDiskCalls: 1 }, noCreate],
 };
@@ -28,7 +32,7 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
             barriers: "urgent",
             ops: [...applied, ...ops],
           });
-          const lines = ops.filter((op) => op === append).length;
+          const lines = ops.filter(({ op }) => op.startsWith("append")).length;
           assert.deepEqual(
             [outcome.violation, outcome.values.length, outcome.losses],
             [undefined, lines, 0],
@@ -36,6 +40,18 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
           );
         }
     });
+
+  test("if the agent has forgotten the deleted log before it, and a late write hides the rename", () =>
+    assertHolds({
+      barriers: "periodic",
+      ops: [
+        ...[...shipped, { op: "delete" } as const, poll],
+        ...[3_000, 30_000, 35_000].map((ms) => ({ ...poll, ms })),
+        ...[append, rotate, { op: "wait", ms: 25 } as const, rotate],
+        { op: "append to rotated", file: 1 },
+        { op: "delete" },
+      ],
+    }));
 
   test("in a wide task, whose next scan is no search", () =>
     assertHolds({

@@ -18,7 +18,6 @@ import {
   msOf,
   type NamedFile,
   showsRename,
-  wasRenamed,
 } from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -88,11 +87,8 @@ export async function findVacantPaths(
 /** Some programs never write to the bare name: `rotatelogs` writes to `app.log.20270101`, and Java to `app.log.0`. */
 function showsRotation(matches: readonly NameMatch[], view: DirectoryView): boolean {
   const files = matches.flatMap((match) => view.stat(match) ?? []).sort(byAge);
-  // logrotate also rotates empty logs.
-  const wasRotatedEmpty = (file: NamedFile) =>
-    file.stats.size === 0n && showsRename(file.stats) && wasRotated(file);
-  const newest = files.findLast((file) => !wasRotatedEmpty(file));
-  if (newest === undefined || newest.stats.size === 0n) return false;
+  const newest = files.at(-1);
+  if (newest === undefined || files.every(({ stats }) => stats.size === 0n)) return false;
   // A write in the same kernel tick, or a later one, hides a rename. Then only logrotate's first number shows it.
   return wasRotated(newest) || files.every((file) => file.path.endsWith(".1") || wasRotated(file));
 }
@@ -101,5 +97,5 @@ function wasRotated({ path, stats }: NamedFile): boolean {
   // Other archives were downloaded, or made from a pipe.
   if (isCompressedName(path)) return keepsMtime(stats);
   // `chmod` changes the ctime too, but not the directory.
-  return wasRenamed(stats) && hasChangedSince(dirname(path), msOf(stats.ctimeNs) - KERNEL_TICK_MS);
+  return showsRename(stats) && hasChangedSince(dirname(path), msOf(stats.ctimeNs) - KERNEL_TICK_MS);
 }
