@@ -58,6 +58,8 @@ export const hostWatermarksSchema = z.object({
   ...gapLists,
 });
 
+const entryWatermarkSchema = topicWatermarkSchema.extend({ sink: z.string(), entry: z.string() });
+
 /** The value of `watermarkKey()`. It answers for a host whose agent is offline. */
 const storedSchema = hostWatermarksSchema.extend({
   /** `finished`: after a final stop or `--once` that left nothing behind. Only an `active` host is waited for. */
@@ -66,6 +68,8 @@ const storedSchema = hostWatermarksSchema.extend({
   instance: z.string(),
   /** Set if its data disk was full, so that the file may lack these gaps: the last process that its data directory knows of. */
   savedInstance: z.string().optional(),
+  /** The file entries whose checkpoints it could not save. They may owe files that its data directory doesn't know of. */
+  unsavedEntries: z.array(entryWatermarkSchema).readonly().optional(),
   /** As in its status. */
   groups: z.array(z.string()),
   digest: z.string().optional(),
@@ -102,6 +106,7 @@ const responseSchema = z.object({
 });
 
 export type TopicWatermark = Readonly<z.output<typeof topicWatermarkSchema>>;
+export type EntryWatermark = Readonly<z.output<typeof entryWatermarkSchema>>;
 export type Gap = Readonly<z.output<typeof gapSchema>>;
 export type GapFate = (typeof GAP_FATES)[number];
 export type Acknowledgment = Readonly<z.output<typeof acknowledgmentSchema>>;

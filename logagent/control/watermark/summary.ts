@@ -1,6 +1,7 @@
 // Keeps a host's watermarks and gaps small enough to store. Merging only makes a watermark earlier, and a gap wider.
 import {
   ANY_TOPIC,
+  type EntryWatermark,
   type Gap,
   gapSchema,
   type HostWatermarks,
@@ -13,7 +14,7 @@ export const TOPICS_MAX = 64;
 /** Unless more topics have one. */
 const GAPS_MAX = 48;
 /** Readers accept 64 KiB, with the topics. */
-const BYTES_MAX = { open: 32 * 1024, acknowledged: 6 * 1024 } as const;
+const BYTES_MAX = { open: 32 * 1024, acknowledged: 6 * 1024, entries: 4 * 1024 } as const;
 
 /** The earliest watermark of each topic. */
 export function byTopic(all: readonly TopicWatermark[]): TopicWatermark[] {
@@ -29,9 +30,15 @@ export function limitedTopics(topics: readonly TopicWatermark[]): TopicWatermark
   return sorted.map((one, index) => (index < TOPICS_MAX ? one : { ...one, topic: ANY_TOPIC }));
 }
 
+/** If there are too many, those that are furthest behind. */
+export function limitedEntries(entries: readonly EntryWatermark[]): EntryWatermark[] {
+  const behindLast = entries.toSorted((a, b) => b.throughMs - a.throughMs);
+  return lastWithin(behindLast, BYTES_MAX.entries);
+}
+
 /** The published form. If it is too large, it first loses its details. Only with hundreds of topics do the oldest gaps lose their topics. */
 export function publishedGaps(items: readonly GapItem[]): Pick<HostWatermarks, "gaps" | "acknowledged"> {
-  const acknowledged = newestWithin(
+  const acknowledged = lastWithin(
     mergeItems(
       items.filter((item) => !isOpen(item)),
       GAPS_MAX,
@@ -45,7 +52,7 @@ export function publishedGaps(items: readonly GapItem[]): Pick<HostWatermarks, "
 }
 
 function limitedGaps(items: readonly LedgerItem[]): Gap[] {
-  const detailed = newestWithin(items.map(gapOf), BYTES_MAX.open);
+  const detailed = lastWithin(items.map(gapOf), BYTES_MAX.open);
   if (detailed.length === items.length) return detailed;
   const brief = items.map((item) => ({
     ...item,
@@ -53,18 +60,18 @@ function limitedGaps(items: readonly LedgerItem[]): Gap[] {
     fileCount: undefined,
     reason: item.fate ?? "lost",
   }));
-  const newest = newestWithin(brief.map(gapOf), BYTES_MAX.open);
+  const newest = lastWithin(brief.map(gapOf), BYTES_MAX.open);
   const oldest = brief.slice(0, brief.length - newest.length).map((item) => ({ ...item, topic: ANY_TOPIC }));
   return [...mergeItems(oldest, 0).map(gapOf), ...newest];
 }
 
-function newestWithin(gaps: readonly Gap[], bytesMax: number): Gap[] {
+function lastWithin<Item>(items: readonly Item[], bytesMax: number): Item[] {
   let bytes = 0;
-  const lastLeftOut = gaps.findLastIndex((gap) => {
-    bytes += Buffer.byteLength(JSON.stringify(gap));
+  const lastLeftOut = items.findLastIndex((item) => {
+    bytes += Buffer.byteLength(JSON.stringify(item));
     return bytes > bytesMax;
   });
-  return gaps.slice(lastLeftOut + 1);
+  return items.slice(lastLeftOut + 1);
 }
 
 /** Drops the fields that only the agent uses. */

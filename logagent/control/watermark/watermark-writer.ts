@@ -10,7 +10,7 @@ import type { Random } from "../../../base/random.ts";
 import { splitQualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { acknowledgedKey, type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
+import { allGaps } from "../../../conf/fleet/verdict.ts";
 import {
   type Gap,
   readAcknowledged,
@@ -22,6 +22,7 @@ import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
+import { limitedEntries } from "./summary.ts";
 import { type SavedWatermarks, watermarkFile } from "./watermark-file.ts";
 import { BEHIND_MS, Watermarks, type WatermarksDeps } from "./watermarks.ts";
 
@@ -86,7 +87,7 @@ export class WatermarkWriter {
     | {
         readonly value: string;
         readonly digest: string | undefined;
-        readonly liveTopics: string | undefined;
+        readonly urgentFacts: string;
         readonly linesAcked: number;
         readonly wasBehind: boolean;
         readonly atMs: number;
@@ -110,11 +111,15 @@ export class WatermarkWriter {
     deps.ledger.onChange = () => this.#ledgerChanged();
     this.watermarks = new Watermarks(deps, saved);
     // A fate is durable before any checkpoint that passes its lines.
-    for (const { checkpoints } of deps.sinks)
+    for (const { checkpoints } of deps.sinks) {
       checkpoints.onSnapshot.push(async () => {
         const failure = this.#savedChanges === this.#changes ? undefined : await this.#writeFile();
         if (failure !== undefined) throw failure;
       });
+      checkpoints.onWritten = () => {
+        if (this.#lacksUrgentFacts) this.#writeKeyBy(0);
+      };
+    }
     if (saved !== undefined) deps.ledger.restore(gapsOfRemovedSinks(saved, deps));
   }
 
@@ -163,9 +168,7 @@ export class WatermarkWriter {
       // A config change reaches many hosts at once.
       if (this.#isKeyOutdated)
         this.#keyDueMs = Math.min(this.#keyDueMs, clock.monotonicMs() + MEASURE_MS * random.next());
-      // A node's machine can end at any time, and the key then decides which topics have a possible loss.
-      if (this.#written !== undefined && this.#written.liveTopics !== this.watermarks.liveTopics?.join())
-        this.#keyDueMs = 0;
+      if (this.#lacksUrgentFacts) this.#keyDueMs = 0;
       if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
       const isDue = clock.monotonicMs() >= this.#keyDueMs;
       const hasFailed =
@@ -224,6 +227,16 @@ export class WatermarkWriter {
     return this.watermarks.topics.some(({ throughMs }) => throughMs < sinceMs);
   }
 
+  /** A machine or an agent can end at any time, and these parts of the key then decide what has a possible loss. */
+  get #urgentFacts(): string {
+    const { liveTopics, unsavedEntries } = this.watermarks;
+    return JSON.stringify([liveTopics, unsavedEntries.map(({ entry, topic }) => [entry, topic])]);
+  }
+
+  get #lacksUrgentFacts(): boolean {
+    return this.#written !== undefined && this.#written.urgentFacts !== this.#urgentFacts;
+  }
+
   get #isKeyOutdated(): boolean {
     const { config, linesAcked, clock } = this.#deps;
     if (this.#written === undefined || this.#isSettling) return false;
@@ -239,12 +252,11 @@ export class WatermarkWriter {
    * shows what became of the lines after the key's watermarks.
    */
   #inherit(stored: StoredWatermarks, acknowledged: readonly Gap[]): void {
+    this.watermarks.oweAgain(stored.unsavedEntries ?? []);
     const isNewerThanFile =
       stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
     if (this.#instances.includes(stored.instance) && !isNewerThanFile) return;
-    const own = allGaps(this.watermarks.summary, []);
-    const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
-    const inherited = allGaps(stored, acknowledged).filter((gap) => !isOwn(gap));
+    const inherited = allGaps(stored, acknowledged).filter((gap) => !this.watermarks.accountsFor(gap));
     // Without its checkpoint, nothing shows whether an entry ships a deselected backlog after all.
     this.ledger.restore(
       inherited.map((gap) =>
@@ -313,7 +325,8 @@ export class WatermarkWriter {
     invariant(this.#host !== undefined, "the key is due only after the host's keys were read");
     const { key, hasSettings } = this.#host;
     const { groups = [], applied } = config();
-    const { summary, liveTopics } = this.watermarks;
+    const { summary, liveTopics, unsavedEntries } = this.watermarks;
+    const isOwing = unsavedEntries.length > 0 && this.#stop !== "drained";
     const digest = applied?.digest;
     const stored: StoredWatermarks = {
       state,
@@ -323,13 +336,14 @@ export class WatermarkWriter {
       entryDigests: applied?.entryDigests ?? [],
       stop: this.#stop,
       liveTopics,
+      ...(isOwing && { unsavedEntries: limitedEntries(unsavedEntries) }),
       ...summary,
     };
     this.#keyDueMs = Number.POSITIVE_INFINITY;
     const written = {
       value: JSON.stringify(stored),
       digest,
-      liveTopics: liveTopics?.join(),
+      urgentFacts: this.#urgentFacts,
       wasBehind: this.#isBehind,
       linesAcked: linesAcked(),
       atMs: clock.monotonicMs(),

@@ -3,9 +3,12 @@ import { counted } from "../../../base/text/format.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
+import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
 import {
   ANY_TOPIC,
+  type EntryWatermark,
   earliestOf,
+  type Gap,
   type HostWatermarks,
   type TopicWatermark,
 } from "../../../conf/fleet/watermark.ts";
@@ -36,7 +39,7 @@ const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: RecordedSink["checkpoints"] &
-    Pick<SinkRuntime["checkpoints"], "onSnapshot" | "persisted">;
+    Pick<SinkRuntime["checkpoints"], "onSnapshot" | "onWritten" | "persisted" | "failure">;
 }
 
 export interface WatermarksDeps {
@@ -78,6 +81,8 @@ export class Watermarks {
   readonly #running = new Map<string, Shipper>();
   /** The keys that the last run ended with, until this run has compared them with its config. */
   readonly #ofLastRun: Set<string>;
+  /** Kept for the same time, because this run may be unable to save them too. */
+  #unsavedByLastRun: readonly EntryWatermark[] = [];
   /** By {@link entryKey}. The checkpoints of a removed entry don't show all topics that its backlog was meant for. */
   readonly #routings: Map<string, SavedRouting>;
   /** From before a task began to stop. */
@@ -110,6 +115,58 @@ export class Watermarks {
   /** Small enough to store. */
   get summary(): HostWatermarks {
     return { topics: limitedTopics(this.#topics), ...publishedGaps(this.#deps.ledger.gaps) };
+  }
+
+  /** As of the last measurement. See `StoredWatermarks`. */
+  get unsavedEntries(): EntryWatermark[] {
+    const failing = this.#deps.sinks.filter(({ checkpoints }) => checkpoints.failure !== undefined);
+    const own = failing.flatMap(({ name: sink }) =>
+      [...this.#running]
+        .filter(([key, { entry }]) => key === entryKey(sink, entry.path) && isFileEntry(entry))
+        .flatMap(([, { entry }]) =>
+          topicsOfEntry(entry).map((topic) => ({
+            sink,
+            entry: entry.path,
+            topic: qualifiedPattern(sink, topic),
+            throughMs: this.#previousMs(sink, entry.path),
+          })),
+        ),
+    );
+    const isOwn = (one: EntryWatermark) =>
+      own.some(({ sink, entry, topic }) => sink === one.sink && entry === one.entry && topic === one.topic);
+    return [...own, ...this.#unsavedByLastRun.filter((one) => !isOwn(one))];
+  }
+
+  /** Takes the last run's `unsavedEntries`. Each is owed until its watermark has passed the present, and is a gap while it is removed. */
+  oweAgain(entries: readonly EntryWatermark[]): void {
+    if (entries.length === 0) return;
+    const { ledger, sinks } = this.#deps;
+    const hasSink = (sink: string) => sinks.some(({ name }) => name === sink);
+    this.#unsavedByLastRun = entries.filter(({ sink }) => hasSink(sink));
+    this.#barrier = this.#newBarrier(true);
+    const nowMs = this.#barrier.wallMs;
+    ledger.restore(
+      entries.map(({ sink, entry, topic, throughMs }) => ({
+        topic,
+        fromMs: this.#unlessInFuture(throughMs),
+        toMs: nowMs,
+        fate: "possibly-lost",
+        reason: `possible loss (its checkpoints could not be saved, and its entry was removed): ${entry}`,
+        source: { sink, entry, path: entry, ranges: [] },
+        closesBy: "return",
+        returnedAtMs: hasSink(sink) ? nowMs : undefined,
+        firstNoticedMs: nowMs,
+        lastNoticedMs: nowMs,
+      })),
+    );
+  }
+
+  /** Whether the ledger has a gap of the last run's key, or the checkpoints have its backlogs. */
+  accountsFor(gap: Gap): boolean {
+    return (
+      allGaps(this.summary, []).some((one) => covers(one, gap)) ||
+      this.#recorders.values().some((recorder) => recorder.hasBacklogsOf(gap))
+    );
   }
 
   /** For the next run. */
@@ -245,6 +302,7 @@ export class Watermarks {
     const current = new Set(supervisor.shippers.map(({ entry }) => entryKey(name, entry.path)));
     const unwatched = [...this.#ofLastRun].filter((key) => key.startsWith(prefix));
     for (const key of unwatched) this.#ofLastRun.delete(key);
+    this.#unsavedByLastRun = this.#unsavedByLastRun.filter(({ sink }) => sink !== name);
     for (const [key, task] of this.#running) {
       if (current.has(key) || !key.startsWith(prefix)) continue;
       this.#running.delete(key);

@@ -51,6 +51,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly hadUncleanShutdown: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
+  /** Called when a write has finished or failed. */
+  onWritten: (() => void) | undefined;
   /** These hooks run before each write, which includes their changes. */
   readonly beforeWrite: (() => Promise<void>)[] = [];
   /** Called at the instant that a write captures the checkpoints. The write waits for these hooks, and fails if one does. */
@@ -98,6 +100,7 @@ export class CheckpointStore implements AsyncDisposable {
       onFinished: (version) => {
         this.#versions.finished = version;
         this.#pending.written(version);
+        this.onWritten?.();
       },
     });
   }

@@ -719,7 +719,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
     },
   );
   faultOfPolling(
-    "if a deleted log returns unseen, is rotated twice and deleted again, and a late write hides the rename",
+    "if a deleted log returns unseen, is rotated twice in one kernel tick and deleted again, and a late write hides the rename",
     "the watermark passes only lines that are accounted for",
     "The agent has forgotten the deleted log, so the files look like those of a program that never writes to the bare name.",
     {
@@ -736,15 +736,6 @@ suite("not yet true: no line arrives behind the watermark", () => {
         { op: "append to rotated", file: 1 },
         { op: "delete" },
       ],
-    },
-  );
-  knownFault(
-    "if a full data disk has kept its checkpoint from being saved, and its entry is removed before the next run's first scan",
-    "the lines of a complete time have arrived",
-    "Nothing that the next run has names the file. Only the key in the store shows that the last run stopped with a backlog.",
-    {
-      barriers: "periodic",
-      ops: [{ op: "fill data disk" }, append, poll, stop, start, { op: "remove entry" }],
     },
   );
   knownFault(

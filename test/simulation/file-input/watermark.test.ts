@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { suite, test } from "node:test";
 import { FileWatermark } from "../../../logagent/inputs/file/reader/file-watermark.ts";
 import { Ledger } from "../../../logagent/state/losses/ledger.ts";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import { scenarioOf } from "./plan.ts";
-import type { Scenario } from "./scenario.ts";
+import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
   append,
@@ -15,6 +15,7 @@ import {
   poll,
   rotate,
   shipped,
+  start,
   stop,
 } from "./scenario-test.ts";
 import { report, shrink } from "./shrink.ts";
@@ -108,6 +109,36 @@ test("a full data disk and a crash don't pass for a replaced data directory", ()
   assertHolds({
     barriers: "urgent",
     ops: [...shipped, poll, { op: "stop" }, { op: "fill data disk" }, { op: "start" }, poll, { op: "crash" }],
+  }));
+
+suite("a log whose checkpoint a full data disk has kept from being saved", () => {
+  const sent = [{ op: "fill data disk" } as const, append, poll];
+  const crash = { op: "crash" } as const;
+  const removal = { op: "remove entry" } as const;
+  const ENDS: Record<string, readonly Operation[]> = {
+    "a stop": [stop],
+    "a crash": [crash],
+    "a crash, and the disk has room again": [crash, { op: "free data disk" }],
+    "two crashes": [crash, start, crash],
+  };
+  for (const [name, end] of Object.entries(ENDS))
+    test(`is not complete if its entry is removed before the first scan after ${name}`, () =>
+      assertHolds({ barriers: "periodic", ops: [...sent, ...end, start, removal] }));
+
+  test("leaves no gap if its entry is removed after the next run has shipped it", async () => {
+    const ops = [...sent, crash, start, poll, ackAll, poll, poll, removal, poll];
+    const outcome = await simulate({ barriers: "periodic", ending: "once", ops });
+    assert.deepEqual([outcome.violation, outcome.gaps], [undefined, 0], report(outcome));
+  });
+});
+
+test("a backlog that is deselected while the data disk is full leaves no gap once it is shipped", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      ...[append, { ...poll, ms: 30_000 }, { ...poll, ms: 35_000 }],
+      ...([{ op: "fill data disk" }, { op: "remove entry" }, poll, { op: "crash" }] as const),
+    ],
   }));
 
 test("the gap about the successor of a buffered log closes when its entry returns", () =>

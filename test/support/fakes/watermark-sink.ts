@@ -18,8 +18,11 @@ export function watermarkSink(
     checkpoints: {
       newestLosses,
       all: () => [],
+      ofPath: () => [],
       everNamed: () => undefined,
       onSnapshot: [],
+      onWritten: undefined,
+      failure: undefined,
       persisted: () => Promise.resolve(),
       skips,
     },
