@@ -1233,6 +1233,19 @@ suite("a file that is renamed while no task has the events is no possible loss o
       inotify: { wakes: "after the poll", isFlat: true },
     }));
 
+  test("whose rotated name differs from the log's own only in its stem", () =>
+    assertHolds(
+      {
+        naming: "random",
+        ops: [
+          ...[...shipped, stop, { ...rotate, noCreate: true }, { op: "wait", ms: 25 } as const],
+          { ...append, log: "job.log" },
+          { ...rotate, log: "job.log", noCreate: true },
+        ],
+      },
+      { isLossless: true },
+    ));
+
   test("with random rotated names", () =>
     assertHolds({
       naming: "random",

@@ -62,6 +62,9 @@ const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostcon
 /** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
 
+/** What a tool adds to a log's stem, as in `web-7c9e6679.txt`. */
+const GENERATED_END = /-[^-/]+$/;
+
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
   why: "the agent did not see it at the log's path, but its timestamps fit an unseen rotation or symlink switch",
@@ -459,7 +462,7 @@ export class MissedFiles {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
     const logsOf = (one: string) => [
-      one.replace(/-[^-/]+$/, extname(logPath)),
+      one.replace(GENERATED_END, extname(logPath)),
       // A file with the log's own name is no rotated `app.log`, even if that name is `app.1.log`.
       ...(beside === logPath ? unambiguousActivePaths(one) : likelyActivePaths(one)),
     ];
@@ -467,7 +470,8 @@ export class MissedFiles {
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
     const isOfLaterJob = active === undefined && !wasAtPath(last) && !hasStem(path, logPath);
-    if (isOfLaterJob && logs.some((log) => this.#search.context.matches(log))) return true;
+    const mayBeOfUnknownLog = isOfLaterJob || differsOnlyInStem(path, history);
+    if (mayBeOfUnknownLog && logs.some((log) => this.#search.context.matches(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
   }
@@ -590,6 +594,14 @@ function isArchiveOfOtherLog(path: string, { path: logPath, target, isNamingKnow
   return unambiguousActiveNames(basename(uncompressedPath(path))).some(
     (log) => basename(path).startsWith(log) || statOf(join(dirname(logPath), log)) !== undefined,
   );
+}
+
+/** A tool that rotates `app.log` to `app-5f3e11d0.txt` does not also rotate it to `web-7c9e6679.txt`. */
+function differsOnlyInStem(path: string, { path: logPath, paths }: History): boolean {
+  const formOf = (one: string) => GENERATED_END.exec(one)?.[0].replaceAll(/[\da-f]/g, "0");
+  const form = formOf(path);
+  if (form === undefined || hasStem(path, logPath)) return false;
+  return paths.some((one) => one !== logPath && hasStem(one, logPath) && formOf(one) === form);
 }
 
 /** Whether a file's name contains the log's, or differs from that of the symlink's target only in its suffix. */
