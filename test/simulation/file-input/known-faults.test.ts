@@ -237,6 +237,16 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
+    "if a log is created in the kernel tick of its task's start, and is compressed while events are lost",
+    "a possible loss is reported only if one was possible",
+    "The archive seems older than the events. With a margin, a file from just before the start would hide the loss of a later one.",
+    {
+      pauseMs: 0,
+      inotify: { queueMax: 3 },
+      ops: [{ ...poll, ms: 1 }, { op: "change rules" }, append, rotate, { op: "compress" }],
+    },
+  );
+  knownFault(
     "if a file that was never readable is reopened and renamed, without creation times",
     "a range is reported only if it was lost",
     "Nothing identifies the file, so it should report only a possible loss.",

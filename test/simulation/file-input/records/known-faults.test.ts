@@ -59,6 +59,12 @@ suite("not yet true: no secret is in Kafka", () => {
 suite("not yet true: only a line after lost rows is masked", () => {
   const container = { format: "text", isContainer: true, rules: { redact: true } } as const;
   knownFault(
+    "if a container's new log is copied and then deleted before it is opened",
+    "only sampling and limits withhold a line",
+    "It masks the first line of the copy. An earlier truncation, which would have cut that line, leaves the same disk and name events.",
+    { ...container, inotify: {}, ops: [poll, append, { op: "copytruncate" }, { op: "delete" }] },
+  );
+  knownFault(
     "if a container's log is rewritten, and goes through copytruncate before the search",
     "only sampling and limits withhold a line",
     "It masks the first line of every later stream in the file, and not only that of the next.",
