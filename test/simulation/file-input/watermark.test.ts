@@ -124,12 +124,6 @@ suite("a log whose checkpoint a full data disk has kept from being saved", () =>
   for (const [name, end] of Object.entries(ENDS))
     test(`is not complete if its entry is removed before the first scan after ${name}`, () =>
       assertHolds({ barriers: "periodic", ops: [...sent, ...end, start, removal] }));
-
-  test("leaves no gap if its entry is removed after the next run has shipped it", async () => {
-    const ops = [...sent, crash, start, poll, ackAll, poll, poll, removal, poll];
-    const outcome = await simulate({ barriers: "periodic", ending: "once", ops });
-    assert.deepEqual([outcome.violation, outcome.gaps], [undefined, 0], report(outcome));
-  });
 });
 
 test("a backlog that is deselected while the data disk is full leaves no gap once it is shipped", () =>

@@ -51,6 +51,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
     puts: [] as string[],
     checkpoints: new CheckpointIndex(),
     runs: 0,
+    shipper: undefined as string | undefined,
     report: (_: MissingLines): void => undefined,
     start,
   };
@@ -68,7 +69,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
       sinks: [
         {
           ...sink,
-          shipperOf: () => undefined,
+          shipperOf: () => host.shipper,
           onMissing: (listener) => {
             host.report = listener;
           },
@@ -437,6 +438,28 @@ test("a gap that only the key has, because the disk has filled up, survives a re
   );
   assert.equal(writer.ledger.gaps.length, 1);
 });
+
+for (const [state, shipper, fates] of [
+  ["removed", undefined, ["possibly-lost"]],
+  ["caught up", "/log/*", []],
+] as const)
+  test(`an entry with unsaved checkpoints has ${fates[0] ?? "no"} lines if it is ${state} after a crash`, async (t) => {
+    const host = hostFixture(t);
+    const first = await host.start();
+    Object.assign(first.sink.checkpoints, { failure: "disk full" }).onWritten?.();
+    await host.clock.advance(0);
+    first.kill();
+    host.shipper = shipper;
+    const { writer, sink } = await host.start();
+    t.mock.method(sink.scanned, "has", () => true);
+    await host.clock.advance(MINUTE);
+    assert.deepEqual(
+      writer.ledger.items.map(({ fate }) => fate),
+      fates,
+    );
+    assert.equal(writer.ledger.gaps.length, fates.length);
+    assert.equal(JSON.parse(host.puts.at(-1)!).unsavedEntries, undefined);
+  });
 
 test("a gap that closes after the disk has room again stays closed after a crash", async (t) => {
   const host = hostFixture(t);
