@@ -523,6 +523,28 @@ suite("not yet true: seen bytes are shipped or in a loss record", () => {
     },
   );
   knownFault(
+    "if a scan stats a log that was rewritten to its old size, and the log is truncated before its next poll",
+    "the watermark passes only lines that are accounted for",
+    "The scan does not compare the content, so the new lines get only a possible loss.",
+    {
+      glob: "**/*.log",
+      format: "multiline",
+      flushIntervalMs: 1_000,
+      barriers: "periodic",
+      inotify: {},
+      ops: [
+        ...[{ ...append, log: "sub/c.log" }, append, { ...rotate, log: "sub/c.log" }],
+        ...[{ op: "wait", ms: 25 } as const, poll, append],
+        { op: "truncate", refill: 0.3 },
+        { op: "wait", ms: 25 },
+        { op: "delete", log: "sub/c.log" },
+        { op: "wait", ms: 25 },
+        { op: "poll", ms: 1 },
+        { op: "truncate" },
+      ],
+    },
+  );
+  knownFault(
     "if a file is rewritten while its first page is unreadable",
     "seen bytes are shipped or in a loss record",
     "It takes the rewrite for growth, although it could have hashed the readable end.",

@@ -1,6 +1,6 @@
 // Open bugs of the rules, replays and verify. See ../known-faults.test.ts.
 import { suite } from "node:test";
-import { ackAll, append, knownFault, poll } from "../scenario-test.ts";
+import { ackAll, append, knownFault, poll, rotate } from "../scenario-test.ts";
 
 suite("not yet true: verify and replay know what was delivered", () => {
   knownFault(
@@ -58,11 +58,45 @@ suite("not yet true: no secret is in Kafka", () => {
 
 suite("not yet true: only a line after lost rows is masked", () => {
   const container = { format: "text", isContainer: true, rules: { redact: true } } as const;
+  const wait = { op: "wait", ms: 25 } as const;
   knownFault(
     "if a container's new log is copied and then deleted before it is opened",
     "only sampling and limits withhold a line",
     "It masks the first line of the copy. An earlier truncation, which would have cut that line, leaves the same disk and name events.",
     { ...container, inotify: {}, ops: [poll, append, { op: "copytruncate" }, { op: "delete" }] },
+  );
+  knownFault(
+    "if a log is reported as gone before it was opened, and a later run finds it",
+    "only sampling and limits withhold a line",
+    "It masks the log for its own loss record, which does not identify a file.",
+    {
+      ...container,
+      glob: "**/*.log",
+      inotify: { isFlat: true },
+      ops: [
+        ...[poll, { ...append, log: "app-job11x.log" }],
+        { op: "poll", during: [{ op: "rename", log: "app-job11x.log", to: "old/done-11x" }] },
+        ...[poll, { ...append, log: "app-job19x.log" }, wait],
+        { op: "rename", log: "app-job19x.log", to: "old/done-19x" },
+        { op: "stop" },
+      ],
+    },
+  );
+  knownFault(
+    "if two files after a missed one are created in one kernel tick, and the older one is written last",
+    "only sampling and limits withhold a line",
+    "It takes the newer file for the first after the loss, although the rename events show the order.",
+    {
+      ...container,
+      glob: "*.log*",
+      pauseMs: 0,
+      inotify: {},
+      ops: [
+        ...[append, { op: "delete" } as const, wait, append, { op: "change topic" } as const],
+        ...[rotate, wait, append, rotate, wait],
+        { op: "append to rotated", file: 1 },
+      ],
+    },
   );
   knownFault(
     "if a container's log is rewritten, and goes through copytruncate before the search",
