@@ -27,7 +27,6 @@ import { idRangesOf, pastOf, streamIdOf } from "./stream-ids.ts";
 import { Tombstones } from "./tombstones.ts";
 
 const UNSHIPPED_ARCHIVES_MAX = 10_000;
-const FORMER_PATHS_MAX = 1_000;
 
 export interface CheckpointStoreOptions {
   readonly folder: string;
@@ -65,8 +64,6 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #applied: AppliedEntries;
   readonly #unshippedArchives: Set<string>;
   readonly #removed: RemovedTotals;
-  /** The paths of the last removed checkpoints, oldest first. They are not saved, because each write would repeat them. */
-  readonly #formerPaths = new Set<string>();
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
   readonly #versions = { needed: 0, finished: 0 };
@@ -174,11 +171,6 @@ export class CheckpointStore implements AsyncDisposable {
 
   hasPath(path: string): boolean {
     return Iterator.from(this.ofPath(path)).some(() => true);
-  }
-
-  /** Whether this run has lately removed a checkpoint of this path. */
-  hadPath(path: string): boolean {
-    return this.#formerPaths.has(path);
   }
 
   /** The checkpoints of the files that were first or last seen in this directory. */
@@ -296,10 +288,6 @@ export class CheckpointStore implements AsyncDisposable {
     if (!this.#index.remove(checkpoint)) return;
     addRemoved(this.#removed, checkpoint.account);
     this.tombstones.add(checkpoint);
-    this.#formerPaths.delete(checkpoint.path);
-    this.#formerPaths.add(checkpoint.path);
-    const excess = Math.max(0, this.#formerPaths.size - FORMER_PATHS_MAX);
-    for (const path of this.#formerPaths.values().take(excess)) this.#formerPaths.delete(path);
     this.#pending.remove(checkpoint);
     this.touch(checkpoint);
   }

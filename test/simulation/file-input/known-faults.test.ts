@@ -750,18 +750,22 @@ suite("not yet true: no line arrives behind the watermark", () => {
       ],
     },
   );
-  knownFault(
-    "if a deleted log returns while no agent runs, is rotated and deleted again, and a late write hides the rename",
+  faultOfPolling(
+    "if a deleted log returns unseen, is rotated twice in one kernel tick and deleted again, and a late write hides the rename",
     "the watermark passes only lines that are accounted for",
-    "The restart makes the agent forget the deleted log, so the file looks like that of a program that never writes to the bare name.",
+    "The agent has forgotten the deleted log, so the files look like those of a program that never writes to the bare name.",
     {
-      naming: "dated",
       barriers: "periodic",
       ops: [
-        ...[...shipped, { op: "delete" } as const, poll],
-        ...[3_000, 30_000, 35_000].map((ms) => ({ ...poll, ms })),
-        ...[stop, append, rotate],
-        { op: "append to rotated" },
+        { op: "create" },
+        poll,
+        { op: "delete" },
+        poll,
+        { op: "poll", ms: 3000 },
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+        ...[append, rotate, rotate],
+        { op: "append to rotated", file: 1 },
         { op: "delete" },
       ],
     },

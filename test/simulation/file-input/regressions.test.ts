@@ -1484,3 +1484,25 @@ test("a late write does not put a rotated file behind the next one", async () =>
   const sent = outcome.transcript.filter((line) => line.includes("sent ")).join("\n");
   assert.deepEqual(sent.match(/line \d+/g), ["line 1", "line 3", "line 2"]);
 });
+
+test("a program that writes only to dated names is not taken for a log that was deleted long before", () => {
+  const later = [3_000, 30_000, 35_000, 600_000, 3_700_000].flatMap((ms) => [{ ...poll, ms }, ackAll]);
+  const foreign = { op: "append to foreign", name: "a.log.20270101" } as const;
+  return assertHolds({
+    ops: [...shipped, { op: "delete" }, poll, ...later, foreign, poll, { ...poll, ms: 30_000 }],
+  });
+});
+
+test("the rest of a secret is masked if its start is lost after the clock was set back, and inotify overflows", () =>
+  assertHolds({
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    inotify: { queueMax: 4 },
+    ops: [
+      ...([poll, poll, { op: "jump clock", ms: -60_000 }, { op: "begin line" }, { op: "delete" }] as const),
+      ...["x", "y", "z", "w"].map((name) => ({ op: "append to foreign", name }) as const),
+      { op: "end line" },
+      poll,
+    ],
+  }));

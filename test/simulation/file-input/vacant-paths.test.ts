@@ -41,15 +41,14 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
         }
     });
 
-  test("if the checkpoint of the deleted log before it is removed, and a late write hides the rename", () =>
+  test("if the agent has forgotten the deleted log before it, and a late write hides the rename", () =>
     assertHolds({
-      naming: "dated",
       barriers: "periodic",
       ops: [
         ...[...shipped, { op: "delete" } as const, poll],
         ...[3_000, 30_000, 35_000].map((ms) => ({ ...poll, ms })),
-        ...[append, rotate],
-        { op: "append to rotated" },
+        ...[append, rotate, { op: "wait", ms: 25 } as const, rotate],
+        { op: "append to rotated", file: 1 },
         { op: "delete" },
       ],
     }));

@@ -77,8 +77,7 @@ export async function findVacantPaths(
         if (!matches.some(isNew)) continue;
         const files = matches.filter((match) => match.name.original === log && isRotatedName(match));
         const path = join(logFolder, log);
-        if (files.length === 0 || !isUnknownLog(path)) continue;
-        if (context.deps.checkpoints.hadPath(path) || showsRotation(files, view)) vacant.add(path);
+        if (files.length > 0 && isUnknownLog(path) && showsRotation(files, view)) vacant.add(path);
       }
     }
   }

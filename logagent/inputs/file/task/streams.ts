@@ -4,7 +4,7 @@ import { matchesAny } from "../../../../base/patterns/glob.ts";
 import { possibleFormerPaths } from "../../../../base/patterns/rotated-names.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { statOf } from "../../../files/stat.ts";
-import { fileKeyOf, KERNEL_TICK_MS, msOf } from "../../../files/times.ts";
+import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { isTemporaryName, NameLog, type PathRules } from "../discovery/name-log.ts";
@@ -218,10 +218,7 @@ export class Streams {
 
   /** A file of this path is gone unread. A later stream that has not started may follow it, or one that is yet to come. */
   noteMissedFile(name: string, missedEvent: number): void {
-    const predatesEvents = ({ seen, writtenAtMs = Number.POSITIVE_INFINITY }: Checkpoint) =>
-      seen > 0 && writtenAtMs + KERNEL_TICK_MS < this.names.startedAtMs;
-    const eventOf = (one: Checkpoint) =>
-      this.#firstEvents.get(one) ?? (predatesEvents(one) ? 0 : missedEvent);
+    const eventOf = (one: Checkpoint) => this.#firstEvents.get(one) ?? missedEvent;
     const known = [...this.context.deps.checkpoints.ofPath(name)];
     const unsent = known.filter((one) => this.sentTo(one) === 0);
     const later = unsent.filter((one) => eventOf(one) >= missedEvent);

@@ -248,14 +248,6 @@ suite("a whole line is not masked", () => {
       inotify: { isFlat: true },
       ops: [poll, append, rotate, { op: "delete" }],
     }));
-  test("for such a file, if its own was written and rotated before the events began", () =>
-    assertUnmasked({
-      format: "json",
-      isContainer: true,
-      rules: { redact: true },
-      inotify: {},
-      ops: [poll, poll, stop, append, rotate, { op: "wait", ms: 25 }, start, rotate, { op: "delete" }],
-    }));
   test("for such a file, if both are noticed in the same millisecond", () =>
     assertUnmasked({
       format: "json",

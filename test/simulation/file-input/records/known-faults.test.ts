@@ -1,6 +1,6 @@
 // Open bugs of the rules, replays and verify. See ../known-faults.test.ts.
 import { suite } from "node:test";
-import { ackAll, append, knownFault, poll, rotate } from "../scenario-test.ts";
+import { ackAll, append, knownFault, poll, rotate, start, stop } from "../scenario-test.ts";
 
 suite("not yet true: verify and replay know what was delivered", () => {
   knownFault(
@@ -59,6 +59,16 @@ suite("not yet true: no secret is in Kafka", () => {
 suite("not yet true: only a line after lost rows is masked", () => {
   const container = { format: "text", isContainer: true, rules: { redact: true } } as const;
   const wait = { op: "wait", ms: 25 } as const;
+  knownFault(
+    "if a container's log was rotated before the events began, and the next one is deleted before it is opened",
+    "only sampling and limits withhold a line",
+    "It masks the first line of the older file. Only its mtime shows that it came first, and that is wrong after a clock change.",
+    {
+      ...container,
+      inotify: {},
+      ops: [poll, poll, stop, append, rotate, { op: "wait", ms: 25 }, start, rotate, { op: "delete" }],
+    },
+  );
   knownFault(
     "if a container's new log is copied and then deleted before it is opened",
     "only sampling and limits withhold a line",
