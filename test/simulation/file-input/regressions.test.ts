@@ -1506,3 +1506,13 @@ test("the rest of a secret is masked if its start is lost after the clock was se
       poll,
     ],
   }));
+
+test("a log that is saved under another name with a date during a stop is a possible loss", () => {
+  const wait = { op: "wait", ms: 100 } as const;
+  const saved = { op: "rename", to: "incident-20270102" } as const;
+  return assertHolds({
+    naming: "dated",
+    barriers: "periodic",
+    ops: [...shipped, stop, rotate, wait, append, wait, saved, append, start, poll],
+  });
+});

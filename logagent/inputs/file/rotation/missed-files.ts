@@ -62,9 +62,6 @@ const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostcon
 /** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
 const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
 
-/** What a tool adds to a log's stem, as in `web-7c9e6679.txt`. */
-const GENERATED_END = /-[^-/]+$/;
-
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
   why: "the agent did not see it at the log's path, but its timestamps fit an unseen rotation or symlink switch",
@@ -462,7 +459,7 @@ export class MissedFiles {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
     const logsOf = (one: string) => [
-      one.replace(GENERATED_END, extname(logPath)),
+      one.replace(/-[^-/]+$/, extname(logPath)),
       // A file with the log's own name is no rotated `app.log`, even if that name is `app.1.log`.
       ...(beside === logPath ? unambiguousActivePaths(one) : likelyActivePaths(one)),
     ];
@@ -598,7 +595,9 @@ function isArchiveOfOtherLog(path: string, { path: logPath, target, isNamingKnow
 
 /** A tool that rotates `app.log` to `app-5f3e11d0.txt` does not also rotate it to `web-7c9e6679.txt`. */
 function differsOnlyInStem(path: string, { path: logPath, paths }: History): boolean {
-  const formOf = (one: string) => GENERATED_END.exec(one)?.[0].replaceAll(/[\da-f]/g, "0");
+  // An operator may save a log under another name with the usual date, but not with a random ID.
+  const formOf = (one: string) =>
+    /-(?=\d*[a-f])[\da-f]{8,}(?:\.\w+)?$/.exec(one)?.[0].replaceAll(/[\da-f]/g, "0");
   const form = formOf(path);
   if (form === undefined || hasStem(path, logPath)) return false;
   return paths.some((one) => one !== logPath && hasStem(one, logPath) && formOf(one) === form);
