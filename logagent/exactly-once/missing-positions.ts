@@ -197,7 +197,7 @@ function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDec
     const isKept =
       positions.length === 0
         ? ofFile.length === 0
-        : custody !== undefined && positions.every((one) => hasOtherBytes(one, checkpoint));
+        : custody !== undefined && isNewest && positions.every((one) => hasOtherBytes(one, checkpoint));
     return isKept ? keep : { kind: "remove" };
   }
   // No scan finds bytes that only this agent holds.

@@ -5,7 +5,7 @@ import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
-import { ANY_TOPIC, type Gap, topicPattern } from "../../../conf/fleet/watermark.ts";
+import { ANY_TOPIC, topicPattern } from "../../../conf/fleet/watermark.ts";
 import { peekKnown } from "../../files/open.ts";
 import { bytesAt } from "../../files/probe.ts";
 import { statOf } from "../../files/stat.ts";
@@ -28,7 +28,7 @@ const UNFINISHED_BYTES_MAX = 64 * 1024;
 
 export interface RecordedSink
   extends Pick<SinkRuntime, "name" | "onMissing" | "scanned" | "shipperOf" | "bufferedWithoutTask"> {
-  readonly checkpoints: Pick<SinkRuntime["checkpoints"], "all" | "ofPath" | "everNamed" | "newestLosses"> & {
+  readonly checkpoints: Pick<SinkRuntime["checkpoints"], "all" | "everNamed" | "newestLosses"> & {
     readonly skips: Pick<SinkRuntime["checkpoints"]["skips"], "unsent" | "summaryOf" | "aroundLoss">;
   };
 }
@@ -187,15 +187,6 @@ export class FateRecorder {
       });
     }
     return backlogs;
-  }
-
-  /** Whether the checkpoints have all backlogs of a deselected gap, so that they will be shipped or recorded again. */
-  hasBacklogsOf({ fate, topic, files = [], fileCount }: Gap): boolean {
-    const hasBacklog = ({ path, bytes }: (typeof files)[number]) =>
-      Iterator.from(this.#sink.checkpoints.ofPath(path)).some(
-        (one) => one.seen - one.offset >= bytes && this.topicsOf(linesOf(one)).includes(topic),
-      );
-    return fate === "deselected" && files.length === fileCount && files.every(hasBacklog);
   }
 
   /** An entry was removed while a problem may have hidden its lines. */

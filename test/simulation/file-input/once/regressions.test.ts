@@ -69,6 +69,17 @@ suite("after a restore of the data directory during an outage, a committed file 
   const backUp = { op: "back up data" } as const;
   const compress = { op: "compress" } as const;
 
+  test("if its position is deleted by then", () => {
+    const idle = [3_000, 30_000, 35_000, 600_000, 3_700_000].flatMap((ms) => [{ ...poll, ms }, ackAll]);
+    const days = { ...poll, ms: 2 * 86_400_000 };
+    return isLossless({
+      ops: [
+        ...[...shipped, backUp, rotate, ...shipped, ...idle, rotate, ...shipped, ...idle],
+        ...[compress, poll, ...idle, days, ...idle, down, restoreData, poll, poll, { ...poll, ms: 5_000 }],
+      ],
+    });
+  });
+
   for (const rotation of [rotate, copytruncate]) {
     test(`if the backup knows the file only as empty, with ${rotation.op}`, () =>
       holds({
