@@ -10,8 +10,9 @@ import type { Random } from "../../../base/random.ts";
 import { splitQualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { acknowledgedKey, type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import { allGaps } from "../../../conf/fleet/verdict.ts";
+import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
 import {
+  type EntryWatermark,
   type Gap,
   readAcknowledged,
   readStoredWatermarks,
@@ -87,7 +88,8 @@ export class WatermarkWriter {
     | {
         readonly value: string;
         readonly digest: string | undefined;
-        readonly urgentFacts: string;
+        readonly liveTopics: string | undefined;
+        readonly unsaved: ReadonlySet<string>;
         readonly linesAcked: number;
         readonly wasBehind: boolean;
         readonly atMs: number;
@@ -116,9 +118,7 @@ export class WatermarkWriter {
         const failure = this.#savedChanges === this.#changes ? undefined : await this.#writeFile();
         if (failure !== undefined) throw failure;
       });
-      checkpoints.onWritten = () => {
-        if (this.#lacksUrgentFacts) this.#writeKeyBy(0);
-      };
+      checkpoints.onWritten = () => this.#writeKeyBy(this.#factsDueMs);
     }
     if (saved !== undefined) deps.ledger.restore(gapsOfRemovedSinks(saved, deps));
   }
@@ -168,7 +168,7 @@ export class WatermarkWriter {
       // A config change reaches many hosts at once.
       if (this.#isKeyOutdated)
         this.#keyDueMs = Math.min(this.#keyDueMs, clock.monotonicMs() + MEASURE_MS * random.next());
-      if (this.#lacksUrgentFacts) this.#keyDueMs = 0;
+      this.#keyDueMs = Math.min(this.#keyDueMs, this.#factsDueMs);
       if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
       const isDue = clock.monotonicMs() >= this.#keyDueMs;
       const hasFailed =
@@ -227,14 +227,14 @@ export class WatermarkWriter {
     return this.watermarks.topics.some(({ throughMs }) => throughMs < sinceMs);
   }
 
-  /** A machine or an agent can end at any time, and these parts of the key then decide what has a possible loss. */
-  get #urgentFacts(): string {
-    const { liveTopics, unsavedEntries } = this.watermarks;
-    return JSON.stringify([liveTopics, unsavedEntries.map(({ entry, topic }) => [entry, topic])]);
-  }
-
-  get #lacksUrgentFacts(): boolean {
-    return this.#written !== undefined && this.#written.urgentFacts !== this.#urgentFacts;
+  /** A machine or an agent can end at any time, and the key's live topics and unsaved entries then decide what has a possible loss. */
+  get #factsDueMs(): number {
+    if (this.#written === undefined) return Number.POSITIVE_INFINITY;
+    const unsaved = keysOf(this.watermarks.unsavedEntries);
+    if (this.#written.liveTopics !== this.watermarks.liveTopics?.join()) return 0;
+    if (!unsaved.isSubsetOf(this.#written.unsaved)) return 0;
+    // A nearly full disk may fail every other write.
+    return unsaved.size < this.#written.unsaved.size ? this.#gapDueMs.key : Number.POSITIVE_INFINITY;
   }
 
   get #isKeyOutdated(): boolean {
@@ -256,7 +256,9 @@ export class WatermarkWriter {
     const isNewerThanFile =
       stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
     if (this.#instances.includes(stored.instance) && !isNewerThanFile) return;
-    const inherited = allGaps(stored, acknowledged).filter((gap) => !this.watermarks.accountsFor(gap));
+    const own = allGaps(this.watermarks.summary, []);
+    const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
+    const inherited = allGaps(stored, acknowledged).filter((gap) => !isOwn(gap));
     // Without its checkpoint, nothing shows whether an entry ships a deselected backlog after all.
     this.ledger.restore(
       inherited.map((gap) =>
@@ -343,7 +345,8 @@ export class WatermarkWriter {
     const written = {
       value: JSON.stringify(stored),
       digest,
-      urgentFacts: this.#urgentFacts,
+      liveTopics: liveTopics?.join(),
+      unsaved: keysOf(unsavedEntries),
       wasBehind: this.#isBehind,
       linesAcked: linesAcked(),
       atMs: clock.monotonicMs(),
@@ -401,4 +404,8 @@ function gapsOfRemovedSinks({ topics, savedAtMs }: SavedWatermarks, { sinks }: W
       fate: "possibly-lost",
       reason,
     }));
+}
+
+function keysOf(entries: readonly EntryWatermark[]): ReadonlySet<string> {
+  return new Set(entries.map(({ entry, topic }) => `${topic} ${entry}`));
 }

@@ -3,12 +3,10 @@ import { counted } from "../../../base/text/format.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
-import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
 import {
   ANY_TOPIC,
   type EntryWatermark,
   earliestOf,
-  type Gap,
   type HostWatermarks,
   type TopicWatermark,
 } from "../../../conf/fleet/watermark.ts";
@@ -158,14 +156,6 @@ export class Watermarks {
         firstNoticedMs: nowMs,
         lastNoticedMs: nowMs,
       })),
-    );
-  }
-
-  /** Whether the ledger has a gap of the last run's key, or the checkpoints have its backlogs. */
-  accountsFor(gap: Gap): boolean {
-    return (
-      allGaps(this.summary, []).some((one) => covers(one, gap)) ||
-      this.#recorders.values().some((recorder) => recorder.hasBacklogsOf(gap))
     );
   }
 

@@ -18,7 +18,6 @@ export function watermarkSink(
     checkpoints: {
       newestLosses,
       all: () => [],
-      ofPath: () => [],
       everNamed: () => undefined,
       onSnapshot: [],
       onWritten: undefined,

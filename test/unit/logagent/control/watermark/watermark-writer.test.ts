@@ -461,6 +461,18 @@ for (const [state, shipper, fates] of [
     assert.equal(JSON.parse(host.puts.at(-1)!).unsavedEntries, undefined);
   });
 
+test("a disk that fails every other write causes at most two writes of the key a minute", async (t) => {
+  const host = hostFixture(t);
+  const { sink } = await host.start();
+  const before = host.puts.length;
+  for (let second = 0; second < 120; second += 1) {
+    Object.assign(sink.checkpoints, { failure: second % 2 === 0 ? "disk full" : undefined }).onWritten?.();
+    await host.clock.advance(1_000);
+  }
+  const puts = host.puts.length - before;
+  assert.ok(puts > 0 && puts <= 5, `${puts} writes`);
+});
+
 test("a gap that closes after the disk has room again stays closed after a crash", async (t) => {
   const host = hostFixture(t);
   const { writer, kill } = await host.start();
