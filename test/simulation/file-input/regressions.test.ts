@@ -1516,3 +1516,13 @@ test("a log that is saved under another name with a date during a stop is a poss
     ops: [...shipped, stop, rotate, wait, append, wait, saved, append, start, poll],
   });
 });
+
+test("an archive that the glob matches does not also stand for an earlier file that was deleted in the same stall", async () => {
+  const round = [append, { op: "rotate", noCreate: true }, { op: "compress" }] as const;
+  const outcome = await simulate({
+    glob: "*.log*",
+    inotify: {},
+    ops: [poll, poll, ...round, { op: "delete archives" }, ...round, poll],
+  });
+  assert.deepEqual([outcome.violation, outcome.losses], [undefined, 1], report(outcome));
+});

@@ -41,6 +41,12 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
         }
     });
 
+  test("if its name has the number before the extension, and the glob is `a.log*`", async () => {
+    const ops = [...applied, stop, append, noCreate, append, noCreate];
+    const outcome = await simulate({ glob: "a.log*", naming: "infix", format: "text", ops });
+    assert.deepEqual([outcome.violation, outcome.values.length], [undefined, 2], report(outcome));
+  });
+
   test("if the agent has forgotten the deleted log before it, and a late write hides the rename", () =>
     assertHolds({
       barriers: "periodic",

@@ -48,11 +48,11 @@ export async function findVacantPaths(
   const isNew = ({ identity }: NameMatch) =>
     mayBeIgnored || identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
   // A file that the glob matches is shipped under its own name.
-  const isRotatedName = ({ name, path }: NameMatch) =>
+  const isRotatedName = ({ name, path }: NameMatch, logFolder: string) =>
     name.suffix === ""
       ? literalPaths.includes(uncompressedPath(path))
       : // With `*.log`, `old/app-20270101.log` was more likely written as `app-20270101.log`.
-        (name.isAppended || literalPaths.length > 0) &&
+        (name.isAppended || !context.matches(join(logFolder, basename(uncompressedPath(path))))) &&
         !mayBeUnrelated({ name, isCompressed: false }, []) &&
         !context.matches(uncompressedPath(path));
   // The file at a path may be another log's, which was renamed. One that came after the scan does not count.
@@ -75,7 +75,9 @@ export async function findVacantPaths(
         if (slice.isOver) await slice.yieldTurn(options);
         const matches = byLog.get(log) ?? [];
         if (!matches.some(isNew)) continue;
-        const files = matches.filter((match) => match.name.original === log && isRotatedName(match));
+        const files = matches.filter(
+          (match) => match.name.original === log && isRotatedName(match, logFolder),
+        );
         const path = join(logFolder, log);
         if (files.length > 0 && isUnknownLog(path) && showsRotation(files, view)) vacant.add(path);
       }

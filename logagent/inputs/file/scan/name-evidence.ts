@@ -145,7 +145,10 @@ export class NameEvidence {
         ? activePathsOf(place.path).map((logPath) => ({ ...place, logPath }))
         : [],
     );
-    const found = [...candidates.filter(isNewRotated), ...matched];
+    // A file that the search has attributed to a log must not stand for a second file under its matched name.
+    const rotated = candidates.filter(isNewRotated);
+    const attributed = new Set(rotated.map(({ path }) => path));
+    const found = [...rotated, ...matched.filter(({ path }) => !attributed.has(path))];
     this.#foundBySearch = found.filter(({ path }) => !mayBeNewFile(this.#log.at(path)));
   }
 
