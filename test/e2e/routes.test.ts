@@ -99,6 +99,28 @@ for (const delivery of ["at-least-once", "exactly-once"]) {
   });
 }
 
+test("a new entry that is removed after a crash leaves a gap if its log has grown", async () => {
+  await using store = await startLogstore();
+  await using agent = await startAgent({
+    endpoint: store.endpoint,
+    sink: { type: "file", path: temporaryFolder("out") },
+  });
+  await using client = openClient(store.endpoint);
+  const watermark = () => runBin("logctl", ["--endpoints", store.endpoint, "watermark", "--wait=1m"]);
+  const [kept, removed] = ["kept", "removed"].map((topic) => ({
+    path: path.join(agent.logs, `${topic}.log`),
+    topic,
+  }));
+  for (const entry of [kept, removed]) appendFileSync(entry!.path, "first\n");
+  await putConfig(client, agent, [kept!, removed!]);
+  await eventually(async () => assert.equal((await watermark()).code, 0));
+  await agent.running().kill();
+  appendFileSync(removed!.path, "second\n");
+  await client.put(CONFIG_KEY, JSON.stringify([kept]), { signal: AbortSignal.timeout(20_000) });
+  await agent.restart();
+  await eventually(async () => assert.match((await watermark()).stdout, /it changed unread/), LONG_WAIT);
+});
+
 test("an entry that is removed during a stop leaves a gap in the topics of its routes and labels", async () => {
   await using store = await startLogstore();
   const sink = { type: "file", path: temporaryFolder("out") };

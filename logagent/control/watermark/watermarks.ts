@@ -37,7 +37,7 @@ const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: RecordedSink["checkpoints"] &
-    Pick<SinkRuntime["checkpoints"], "onSnapshot" | "onWritten" | "persisted" | "failure">;
+    Pick<SinkRuntime["checkpoints"], "onSnapshot" | "onWritten" | "persisted" | "failure" | "appliedEntries">;
 }
 
 export interface WatermarksDeps {
@@ -94,7 +94,7 @@ export class Watermarks {
     this.#topics = saved?.topics ?? [];
     this.#entries = new Map(saved?.entries);
     this.#routings = new Map(saved?.routings);
-    this.#ofLastRun = new Set(saved?.running);
+    this.#ofLastRun = new Set(saved && entriesOfLastRun(saved, deps.sinks));
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
     deps.owedSince.restore(saved?.owedSince ?? []);
@@ -426,6 +426,16 @@ export class Watermarks {
     const { clock } = this.#deps;
     return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent };
   }
+}
+
+/** After a crash or with a full disk, the file lacks the entries that have started since it was written. The checkpoints have those. */
+function entriesOfLastRun({ running = [], savedAtMs }: SavedWatermarks, sinks: readonly Sink[]): string[] {
+  const later = sinks.flatMap(({ name, checkpoints }) =>
+    [...checkpoints.appliedEntries()].flatMap(([path, atMs]) =>
+      atMs > savedAtMs ? entryKey(name, path) : [],
+    ),
+  );
+  return [...running, ...later];
 }
 
 function hasAgeLimit(entry: Entry | undefined): boolean {

@@ -19,6 +19,7 @@ export function watermarkSink(
       newestLosses,
       all: () => [],
       everNamed: () => undefined,
+      appliedEntries: () => new Map(),
       onSnapshot: [],
       onWritten: undefined,
       failure: undefined,
