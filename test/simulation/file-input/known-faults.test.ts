@@ -942,6 +942,9 @@ suite("not yet true: the gap of a removed entry closes when its lines arrive", (
         { op: "poll", ms: 35000 },
         { op: "remove entry" },
         { op: "append" },
+        // The gap takes up to a minute to reach the store.
+        { op: "poll", ms: 35000 },
+        { op: "poll", ms: 35000 },
         { op: "crash" },
       ],
     },
