@@ -45,3 +45,23 @@ suite("a numbered file that is deleted while no agent runs", () => {
   ] as const)
     test(`is a possible loss if ${name}`, async () => assert.equal(await lossesOf(writes, deleted), 1));
 });
+
+test("a file that the writer moves on to during the log's first scan is not taken for an older copy", async () => {
+  const wait = { op: "wait", ms: 25 } as const;
+  const appendTo = (log: string) => ({ op: "append", log }) as const;
+  for (const mode of [{}, { inotify: {} }])
+    for (let afterCalls = 0; afterCalls < 30; afterCalls += 1) {
+      const { violation, transcript } = await simulate({
+        ...mode,
+        glob: "*.log*",
+        ops: [
+          ...[poll, appendTo("a.log"), wait, appendTo("a.log.1"), wait],
+          { ...poll, afterCalls, during: [appendTo("a.log.2")] },
+          ...[wait, appendTo("a.log.3")],
+        ],
+      });
+      assert.equal(violation, undefined);
+      const paths = transcript.flatMap((line) => /^ +sent .* as (.+)$/.exec(line)?.[1] ?? []);
+      assert.deepEqual(paths, ["/a.log", "/a.log.1", "/a.log.2", "/a.log.3"], `after ${afterCalls} calls`);
+    }
+});
