@@ -72,6 +72,12 @@ export function lossKey(identity: string, { file, from, to, noticedAtMs, reason 
   return `${keyPrefixOf(identity)}loss/${file}/${from}/${to}/${noticedAtMs}/${reason}`;
 }
 
+/** Whether a checkpoint or a tombstone reflects the value with this stamp. */
+export function hasSeenStamp({ mirrored }: Pick<Checkpoint, "mirrored">, { writer, serial }: Stamp): boolean {
+  const mirroredSerial = mirrored?.[writer];
+  return mirroredSerial !== undefined && mirroredSerial >= serial;
+}
+
 export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
   const {
     account: _account,

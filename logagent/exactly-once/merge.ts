@@ -17,7 +17,7 @@ import {
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { hasShipped } from "../state/checkpoints/stream-ids.ts";
-import type { Decoded, FilePosition } from "./format.ts";
+import { type Decoded, type FilePosition, hasSeenStamp } from "./format.ts";
 import {
   type Decided,
   decideMissing,
@@ -111,7 +111,7 @@ function knowsStream(position: FilePosition, checkpoints: CheckpointStore): bool
   const checkpoint = checkpoints.get(id);
   const local = checkpoint ?? checkpoints.tombstones.get(id);
   if (local === undefined) return false;
-  if (startedAtMs === undefined || hasSeenPosition(local, position)) return true;
+  if (startedAtMs === undefined || hasSeenStamp(local, position)) return true;
   if (checkpoint === undefined) return local.account.seen > 0;
   return checkpoint.offset > 0 || checkpoint.startedAtMs === startedAtMs;
 }
@@ -188,15 +188,7 @@ function isNewerThan(
   { isStale }: Merge,
 ): boolean {
   // An offline task has followed the file further than the position shows, even if it missed the last commits.
-  return hasSeenPosition(local, position) || (!isStale && wasChangedOffline(local));
-}
-
-function hasSeenPosition(
-  { mirrored }: Pick<Checkpoint, "mirrored">,
-  { writer, serial }: FilePosition,
-): boolean {
-  const mirroredSerial = mirrored?.[writer];
-  return mirroredSerial !== undefined && mirroredSerial >= serial;
+  return hasSeenStamp(local, position) || (!isStale && wasChangedOffline(local));
 }
 
 /** An agent that returns to an earlier agent ID finds the positions of that time. Their streams have got new file IDs since. */

@@ -20,7 +20,7 @@ import {
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
-import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
+import { type Decoded, type FilePosition, hasSeenStamp, idOfKey, type Stamp } from "./format.ts";
 import {
   beganAfter,
   type Custody,
@@ -270,9 +270,7 @@ function isUncommitted(checkpoint: Checkpoint, topic: TopicFacts): boolean {
 
 /** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
 function isBehindHead(checkpoint: Checkpoint, { identity, head }: TopicFacts): boolean {
-  if (head === undefined || !wasMirrored(checkpoint, identity)) return false;
-  const mirroredSerial = checkpoint.mirrored?.[head.writer];
-  return mirroredSerial === undefined || mirroredSerial < head.serial;
+  return head !== undefined && wasMirrored(checkpoint, identity) && !hasSeenStamp(checkpoint, head);
 }
 
 function wasMirrored({ mirrored = {} }: Checkpoint, identity: string): boolean {
