@@ -90,20 +90,18 @@ export function decideMissing(topic: Topic, options: MergeOptions): readonly Dec
   const facts = topicFactsOf(topic, options);
   const missing = [...options.checkpoints.all()].filter(({ id }) => !topic.files.has(id));
   const provisional = new Set(missing.filter((one) => isCovered(one, options) && isProvisional(one, facts)));
-  const logPathOf = (one: Checkpoint) => originalPathOf(one, facts, options) ?? one.path;
-  const positionsOfLog = (one: Checkpoint) => facts.positionsByPath.get(logPathOf(one));
+  const positionsOfLog = (one: Checkpoint) => facts.positionsByPath.get(logPathOf(one, facts, options));
   const evidence: Evidence = {
     ...facts,
     provisionalByPath: Map.groupBy(provisional, ({ path }) => path),
     custodies: handOverHeld([...provisional], positionsOfLog, options.registry),
     isRenamed: renamedFileFinder(),
-    logPathOf,
   };
   return missing.map((checkpoint): Decided => {
     if (!isCovered(checkpoint, options)) return { checkpoint, decision: { kind: "keep" } };
     if (!provisional.has(checkpoint))
       return { checkpoint, decision: decideEstablished(checkpoint, evidence) };
-    const decision = decideProvisional(checkpoint, evidence);
+    const decision = decideProvisional(checkpoint, evidence, options);
     if (decision.kind === "keep-and-ship-from-start") return { checkpoint, decision };
     return { checkpoint, decision, seenBytes: seenBytesToPassOn(checkpoint, evidence) };
   });
@@ -130,8 +128,6 @@ interface Evidence extends TopicFacts {
   readonly custodies: ReadonlyMap<Checkpoint, Custody>;
   /** Whether the file has another name in its folder, and still has the seen bytes. */
   readonly isRenamed: (checkpoint: Checkpoint) => boolean;
-  /** The checkpoint's path, unless {@link originalPathOf} corrects it. */
-  readonly logPathOf: (checkpoint: Checkpoint) => string;
 }
 
 /** The topic does not cover files that ship at least once, or did until their entry was removed. */
@@ -179,10 +175,10 @@ function decideEstablished(checkpoint: Checkpoint, evidence: Evidence): MergeDec
  * The other run may have shipped the stream under another ID, so the next scan starts from the positions. The checkpoint stays
  * only if that scan would not find the stream again.
  */
-function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDecision {
+function decideProvisional(checkpoint: Checkpoint, evidence: Evidence, options: MergeOptions): MergeDecision {
   const positions = evidence.positionsByPath.get(checkpoint.path) ?? [];
   const ofFile = evidence.positionsByFile.get(stableKeyOf(checkpoint)) ?? [];
-  const keep = { kind: "keep-and-ship-from-start", path: evidence.logPathOf(checkpoint) } as const;
+  const keep = { kind: "keep-and-ship-from-start", path: logPathOf(checkpoint, evidence, options) } as const;
   // A stream that is older than a position of its path may have been shipped, and its own position deleted.
   const isNewest = !positions.some((position) => isWrittenLater(position, checkpoint));
 
@@ -213,19 +209,19 @@ function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDec
   return keep;
 }
 
-/** Without the positions, a glob such as `app.log*` has taken the rotated files of `app.log` for logs of their own. */
-function originalPathOf(
+/** Usually the checkpoint's path. But without the positions, a glob such as `app.log*` has taken rotated files for logs of their own. */
+function logPathOf(
   checkpoint: Checkpoint,
   { positionsByPath }: TopicFacts,
   { ownerOf }: MergeOptions,
-): string | undefined {
+): string {
   const { path, isCompressed } = checkpoint;
-  if (isCompressed === true || positionsByPath.has(path)) return undefined;
+  if (isCompressed === true || positionsByPath.has(path)) return path;
   // `app-2027-01-08.log` may be a log of its own, and another entry has other rules.
   const isOfEntry = (position: SharedCheckpoint) => ownerOf(position) === ownerOf(checkpoint);
   const isOriginal = (log: string) =>
     path.startsWith(log) && positionsByPath.get(log)?.some(isOfEntry) === true;
-  return unambiguousActivePaths(path).find(isOriginal);
+  return unambiguousActivePaths(path).find(isOriginal) ?? path;
 }
 
 /** Whether a position with another ID may be of the checkpoint's stream. */
