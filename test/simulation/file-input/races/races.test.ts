@@ -3,6 +3,9 @@ import { suite, test } from "node:test";
 import { seedCount } from "../../../support/seed-count.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import { changeEvents } from "../faults.ts";
+import { ackAll, append, assertHolds, copytruncate, poll, rotate, shipped } from "../scenario-test.ts";
+import { report } from "../shrink.ts";
+import { simulate } from "../simulation.ts";
 import { runRace } from "./run-race.ts";
 
 const RACES = seedCount({ ci: 75, all: 150 });
@@ -28,16 +31,33 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(138)).violation, undefined);
   });
 
-  test("does not give a later stream's size to a position that continues in a deleted copy", async () => {
-    assert.equal((await runRace(14025)).violation, undefined);
-  });
-
-  test("keeps the order if a compressor finishes while its archive is being compared", async () => {
-    assert.equal((await runRace(1910)).violation, undefined);
-  });
+  test("does not give a later stream's size to a position that continues in a deleted copy", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      ops: [
+        // The topic gets the position of a stream that the backup doesn't know.
+        ...shipped,
+        { op: "back up data" },
+        ...[copytruncate, append, poll, ackAll],
+        // An offline run opens the copy of that stream, and sees a longer stream in the original file.
+        { op: "brokers down" },
+        ...[append, copytruncate, { ...append, lines: 20 }],
+        { op: "restore data" },
+        ...[poll, poll],
+        // The copy is deleted, and the longer stream is rotated, before the merge.
+        { op: "compress" },
+        ...[poll, copytruncate, append, poll],
+        { op: "brokers up" },
+      ],
+    }));
 
   test("keeps the order if a rotated file was still empty when it was opened", async () => {
-    assert.equal((await runRace(3844)).violation, undefined);
+    const late = { op: "append to rotated" } as const;
+    // The late write to the first file makes the second one look older, until that gets its own line.
+    const outcome = await simulate({ ops: [{ op: "create" }, poll, rotate, late, rotate, poll, late, poll] });
+    assert.equal(outcome.violation, undefined, report(outcome));
+    const sent = outcome.transcript.filter((line) => line.includes("sent ")).join("\n");
+    assert.deepEqual(sent.match(/line \d+/g), ["line 1", "line 2"]);
   });
 
   test("is caught if it forgets which content a copy has [slow]", async (t) => {

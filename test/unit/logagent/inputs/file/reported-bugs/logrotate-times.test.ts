@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import {
   REST_MAX_MS,
   ScanSchedule,
   SEARCH_MS,
 } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import { real, watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,
@@ -105,6 +107,53 @@ suite("an archive with the mtime that its log had before the rotation", () => {
     }
     await fixture.run(running, SEARCH_MS + SETTLED_MS);
     assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 2));
+    await fixture.stop(running);
+  });
+
+  test("precedes the next file, if its compressor finishes while it is being compared", async (t) => {
+    await using fixture = await openCase();
+    const log = fixture.path("app.log");
+    const [copy, archive] = [`${log}.1`, `${log}.1.gz`];
+    writeFileSync(log, "");
+    const running = fixture.start({ path: log });
+    await fixture.run(running, 1_000);
+    await kernelTick();
+    appendFileSync(log, "first\n");
+    copyTruncate(log, copy);
+    await kernelTick();
+    appendFileSync(log, "second\n");
+    await kernelTick();
+    // The compressor has written only gzip's header, so the archive starts like any file.
+    const compressed = gzipSync("first\n");
+    writeFileSync(archive, compressed.subarray(0, 10));
+    const finishAndRotate = () => {
+      watchFs(undefined);
+      appendFileSync(archive, compressed.subarray(10));
+      const { atime, mtime } = statSync(copy);
+      utimesSync(archive, atime, mtime);
+      rmSync(copy);
+      renameSync(archive, `${log}.2.gz`);
+      copyTruncate(log, copy);
+      appendFileSync(log, "third\n");
+      // A poll notices this truncation before the scan has ended.
+      setImmediate(() => {
+        fixture.clock.advance(1_000);
+        void running.source.pollDuringScan();
+      });
+    };
+    const isFile = (fd: number, path: string) => real.fstatSync(fd).ino === real.statSync(path).ino;
+    let hasReadArchive = false;
+    t.after(() => watchFs(undefined));
+    watchFs({
+      read: (fd) => {
+        hasReadArchive ||= isFile(fd, archive);
+      },
+      closes: (fd) => {
+        if (hasReadArchive && isFile(fd, copy)) finishAndRotate();
+      },
+    });
+    await fixture.run(running, SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(fixture.sink.lines(), ["first", "second", "third"]);
     await fixture.stop(running);
   });
 });
