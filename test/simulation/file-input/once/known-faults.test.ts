@@ -1,7 +1,7 @@
 // Open bugs of exactly-once delivery. Each needs at least three rare events at once. Each test is an expected failure. It fails when
 // the bug is fixed, and the scenario then moves to regressions.test.ts.
 import { suite } from "node:test";
-import type { Operation } from "../scenario.ts";
+import type { Operation, Scenario } from "../scenario.ts";
 import {
   ackAll,
   append,
@@ -90,6 +90,30 @@ suite("not yet true after the data directory is lost during an outage", () => {
         { op: "restore data" },
       ],
     },
+  );
+
+  const fault =
+    "It does not continue the position in the held copy, because the few bytes that they share may be a header.";
+  const withRestoredBackup = (beforeOutage: readonly Operation[]): Scenario => ({
+    delivery,
+    ops: [
+      ...[...shipped, { op: "back up data" } as const, copytruncate, append, poll, ackAll, ...beforeOutage],
+      ...[{ op: "brokers down" } as const, append, copytruncate, { ...append, lines: 20 }],
+      ...[{ op: "restore data" } as const, poll, poll, { op: "compress" } as const, poll],
+      ...[{ op: "brokers up" } as const, poll],
+    ],
+  });
+  knownFault(
+    "no range is lost if a backup is restored, and the copy of a short stream that it doesn't know is compressed",
+    "a range is reported only if it was lost",
+    fault,
+    withRestoredBackup([]),
+  );
+  knownFault(
+    "the committed first line of that stream is not repeated",
+    "a line has one file id",
+    fault,
+    withRestoredBackup([poll, ackAll]),
   );
 });
 
