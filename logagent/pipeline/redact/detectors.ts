@@ -16,6 +16,7 @@ import type { Span } from "../parse/span.ts";
 import {
   auditValueAfter,
   fieldNamePattern,
+  insideOfTag,
   labelPattern,
   lastParts,
   namesPattern,
@@ -163,6 +164,11 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
   const edits: Mask[] = [];
   // Testing for a match is faster than locating it.
   if (!pattern.test(span, meter)) return edits;
+  const add = (start: number, stop: number) => {
+    const unmasked = kind === "label" ? Math.max(start, edits.at(-1)?.end ?? 0) : start;
+    if (unmasked < stop)
+      edits.push({ start: unmasked, end: stop, replacement: rule.replace(span, unmasked, stop) });
+  };
   for (let at = span.start, matches = 1; at <= end; matches++) {
     meter.spend(STEPS_PER_MATCH);
     // A search charges for the whole rest of the text.
@@ -173,9 +179,10 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     const isPastLimit = isUserPattern && matches > matchesMax;
     const [start, stop] = (isPastLimit ? [from, end] : locate(span, bounds)) ?? [to, to];
     const maskedTo = edits.at(-1)?.end ?? 0;
-    const unmasked = kind === "label" ? Math.max(start, maskedTo) : start;
-    if (unmasked < stop)
-      edits.push({ start: unmasked, end: stop, replacement: rule.replace(span, unmasked, stop) });
+    const attributes = kind === "label" ? insideOfTag(span, from, to) : undefined;
+    for (const inner of attributes === undefined ? [] : detect(detector, attributes, meter))
+      add(inner.start, inner.end);
+    add(start, stop);
     if (isPastLimit) break;
     if (start === stop && mayOverlap) at = from + 1;
     // What seems to be a value may end with the next label, whose own value goes on: `password=a,token="b c"`.

@@ -7,6 +7,8 @@ const GROUP_SEPARATOR = 0x1d;
 const QUOTE = 0x22;
 const APOSTROPHE = 0x27;
 const SEMICOLON = 0x3b;
+const LESS_THAN = 0x3c;
+const GREATER_THAN = 0x3e;
 const BACKSLASH = 0x5c;
 const WHITESPACE = " \t\r\n";
 const BEFORE_STRING = `${WHITESPACE},:={[(`;
@@ -64,6 +66,12 @@ export function labelPattern(names: readonly string[]): string {
     String.raw`(?:^|\W|%5[Bb])${name}["'\x60]?(?:\]|%5[Dd])?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`,
     String.raw`(?:\(|, )(?:[\w.-]*[.-])?${name} -> `,
   ].join("|");
+}
+
+/** The text between the brackets of a label that is an XML tag. It may have labels of its own: `<token password="x">`. */
+export function insideOfTag(span: Span, labelStart: number, labelEnd: number): Span | undefined {
+  const isTag = span.bytes[labelStart] === LESS_THAN && span.bytes[labelEnd - 1] === GREATER_THAN;
+  return isTag ? span.slice(labelStart + 1, labelEnd - 1) : undefined;
 }
 
 /** The value after the label at [labelStart, start). One that is not closed extends to the end of the text. */

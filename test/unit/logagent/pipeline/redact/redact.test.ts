@@ -245,6 +245,13 @@ suite("a rule by field name", () => {
       '<w:Password a="b"><![CDATA[x]]><v>y</v></w:Password><password a="b"/>z',
       '<w:Password a="b">***</w:Password><password a="b"/>z',
     ],
+    ['<id_token password="x"/> z', '<id_token password="***"/> z'],
+    [
+      '<id_token user="a" password="x y" n="1">v</id_token> z',
+      '<id_token user="a" password="***" n="1">***</id_token> z',
+    ],
+    ['<id_token password="a>b">v</id_token> z', '<id_token password="***>***</id_token> z'],
+    ["id_token=<id_token password: x> b", "id_token=*** password: ***>***"],
     ["user[password]=x my_password=y", "user[password]=*** my_password=y"],
     ["GET /login?user%5Bpassword%5D=x HTTP/1.1", "GET /login?user%5Bpassword%5D=*** HTTP/1.1"],
     ["SET `password` = 'x', n = 1", "SET `password` = '***', n = 1"],
