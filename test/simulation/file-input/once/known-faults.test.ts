@@ -115,6 +115,26 @@ suite("not yet true after the data directory is lost during an outage", () => {
     fault,
     withRestoredBackup([poll, ackAll]),
   );
+  knownFault(
+    "a short stream is not repeated if the glob matches its copy, and that is compressed",
+    "a line has one file id",
+    fault,
+    {
+      delivery,
+      glob: "*.log*",
+      ops: [...shipped, ...blind, append, copytruncate, poll, { op: "compress" }, { op: "brokers up" }],
+    },
+  );
+  knownFault(
+    "there is no false alarm if the glob matches a copy, and the log is copied again",
+    "a possible loss is reported only if one was possible",
+    "It reports the copy's provisional checkpoint, although the position finds that copy again.",
+    {
+      delivery,
+      glob: "*.log*",
+      ops: [...shipped, ...blind, append, copytruncate, poll, append, copytruncate, { op: "brokers up" }],
+    },
+  );
 });
 
 suite("not yet true: a rejected line has a gap", () => {

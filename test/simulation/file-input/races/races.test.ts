@@ -27,9 +27,22 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(43729)).violation, undefined);
   });
 
-  test("does not take a copy that the glob matched during an outage for another stream", async () => {
-    assert.equal((await runRace(138)).violation, undefined);
-  });
+  test("does not take a copy that the glob matched during an outage for another stream", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      glob: "*.log*",
+      // So the copy is not open when it is compressed.
+      openFilesMax: 1,
+      ops: [
+        ...shipped,
+        { op: "brokers down" },
+        ...[append, copytruncate],
+        { op: "lose data" },
+        poll,
+        { op: "compress" },
+        { op: "brokers up" },
+      ],
+    }));
 
   test("does not give a later stream's size to a position that continues in a deleted copy", () =>
     assertHolds({
