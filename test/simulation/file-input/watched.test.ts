@@ -519,3 +519,16 @@ for (const [naming, glob, step] of [
       await assertHolds({ naming, glob, inotify: {}, barriers: "periodic", ops }, { isLossless: true });
     }
   });
+
+test("the events order the files that are created and renamed in one kernel tick, also for the next run", async () => {
+  // By their names alone, these would be logrotate's files, whose highest number is the oldest.
+  const jobs = [1, 2, 3, 4].flatMap((job) => [append, { op: "rename", to: `result-${job}.txt` } as const]);
+  const { violation, transcript } = await simulate({
+    pauseMs: 0,
+    inotify: {},
+    ops: [poll, { op: "wait", ms: 25 }, { op: "brokers down" }, ...jobs, poll, poll, stop],
+  });
+  assert.equal(violation, undefined);
+  const sent = transcript.filter((line) => line.includes("sent ")).join("\n");
+  assert.deepEqual(sent.match(/line \d+/g), ["line 1", "line 2", "line 3", "line 4"]);
+});

@@ -9,6 +9,7 @@ import {
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Hint, NameHint } from "./hints.ts";
 
 /** The default length of the kernel's queue. Only scans find the files beyond it. */
@@ -80,6 +81,8 @@ export class NameLog {
   rules: PathRules;
   /** No event is older. In milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
+  /** By checkpoint: the number of its file's first event. They pass to the entry's next task with the events. */
+  readonly firstEvents = new WeakMap<Checkpoint, number>();
   readonly #files = new Set<TrackedFile>();
   readonly #byPath = new Map<string, TrackedFile>();
   /** The files that have an archive, by its path without the extension. */

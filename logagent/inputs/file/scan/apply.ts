@@ -437,7 +437,7 @@ function locate(known: Stream | undefined, result: ScanResult, streams: Streams)
     streams.dispatch(stream.checkpoint, at ? { kind: "located", at } : { kind: "vanished" });
   stream.isMatched = result.isMatched;
   stream.waitsAsCopy = place.kind === "copying" && place.mayBeOwnLog && stream.checkpoint === undefined;
-  stream.age = ageOf(result);
+  stream.age = { ...ageOf(result), firstEvent: checkpoint && streams.names.firstEvents.get(checkpoint) };
   const isBack = stream.isActive && !wasActive;
   if (isBack && stream.state === "lingering") stream.become("reading", clock.monotonicMs());
   if (isNew || isBack || (!wasInOrder && stream.hasOrder)) stream.path.insert(stream);

@@ -39,6 +39,8 @@ export interface Age {
   readonly rank: number;
   /** The file's current path, which has the rotation suffix. */
   readonly path: string;
+  /** The number of the file's first inotify event, if it is known. */
+  readonly firstEvent?: number | undefined;
   /** Caches the suffix, because a sort needs it many times. */
   suffix?: string;
 }
@@ -68,9 +70,12 @@ export function ageOf({
   return { createdMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };
 }
 
-/** Orders two streams by creation time, then by the date in the name, then by mtime. Negative if `a` is older, 0 if unknown. */
+/** Orders two streams by creation time, then by their events, then by the date in the name, then by mtime. Negative if `a` is older, 0 if unknown. */
 export function compareAges(a: Age, b: Age): number {
   const byCreation = a.createdMs !== 0 && b.createdMs !== 0 ? a.createdMs - b.createdMs : 0;
+  const isSameTick = a.createdMs !== 0 && a.createdMs === b.createdMs;
+  const byEvent = a.firstEvent !== undefined && b.firstEvent !== undefined ? a.firstEvent - b.firstEvent : 0;
+  if (isSameTick && byEvent !== 0) return byEvent;
   const byWrite = a.writtenMs - b.writtenMs;
   if (byCreation !== 0 && (byCreation * byWrite >= 0 || a.path === "" || b.path === "")) return byCreation;
   const suffixes = [suffixOfAge(a), suffixOfAge(b)] as const;

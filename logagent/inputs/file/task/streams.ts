@@ -47,7 +47,6 @@ export class Streams {
   /** By file key: the streams that are open, or have no checkpoint. */
   readonly #byFile = new Map<string, Stream>();
   readonly #paths = new Map<string, LogPath>();
-  readonly #firstEvents = new WeakMap<Checkpoint, number>();
   readonly #files = new Map<Stream, OpenFile>();
   /** Closed streams that still have bytes in flight. One that is reopened keeps its cursor. */
   readonly #draining = new Set<Stream>();
@@ -210,15 +209,15 @@ export class Streams {
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
-  /** Keeps the number of the first inotify event of a stream's file, which orders it among the missed files. */
+  /** Keeps the number of the first inotify event of a stream's file, which orders it among the missed files and those of its kernel tick. */
   noteArrival(checkpoint: Checkpoint | undefined, firstEvent: number | undefined): void {
-    if (checkpoint !== undefined && firstEvent !== undefined && !this.#firstEvents.has(checkpoint))
-      this.#firstEvents.set(checkpoint, firstEvent);
+    if (checkpoint !== undefined && firstEvent !== undefined)
+      this.names.firstEvents.getOrInsert(checkpoint, firstEvent);
   }
 
   /** A file of this path is gone unread. A later stream that has not started may follow it, or one that is yet to come. */
   noteMissedFile(name: string, missedEvent: number): void {
-    const eventOf = (one: Checkpoint) => this.#firstEvents.get(one) ?? missedEvent;
+    const eventOf = (one: Checkpoint) => this.names.firstEvents.get(one) ?? missedEvent;
     const known = [...this.context.deps.checkpoints.ofPath(name)];
     const unsent = known.filter((one) => this.sentTo(one) === 0);
     const later = unsent.filter((one) => eventOf(one) >= missedEvent);

@@ -248,6 +248,22 @@ suite("a whole line is not masked", () => {
       inotify: { isFlat: true },
       ops: [poll, append, rotate, { op: "delete" }],
     }));
+  test("if two files after a missed one are created in one kernel tick, and the older one is written last", () => {
+    const wait = { op: "wait", ms: 25 } as const;
+    return assertHolds({
+      format: "text",
+      isContainer: true,
+      rules: { redact: true },
+      glob: "*.log*",
+      pauseMs: 0,
+      inotify: {},
+      ops: [
+        ...[append, { op: "delete" } as const, wait, append, { op: "change topic" } as const],
+        ...[rotate, wait, append, rotate, wait],
+        { op: "append to rotated", file: 1 },
+      ],
+    });
+  });
   test("for such a file, if both are noticed in the same millisecond", () =>
     assertUnmasked({
       format: "json",

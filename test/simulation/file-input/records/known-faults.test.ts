@@ -93,22 +93,6 @@ suite("not yet true: only a line after lost rows is masked", () => {
     },
   );
   knownFault(
-    "if two files after a missed one are created in one kernel tick, and the older one is written last",
-    "only sampling and limits withhold a line",
-    "It takes the newer file for the first after the loss, although the rename events show the order.",
-    {
-      ...container,
-      glob: "*.log*",
-      pauseMs: 0,
-      inotify: {},
-      ops: [
-        ...[append, { op: "delete" } as const, wait, append, { op: "change topic" } as const],
-        ...[rotate, wait, append, rotate, wait],
-        { op: "append to rotated", file: 1 },
-      ],
-    },
-  );
-  knownFault(
     "if a container's log is rewritten, and goes through copytruncate before the search",
     "only sampling and limits withhold a line",
     "It masks the first line of every later stream in the file, and not only that of the next.",
