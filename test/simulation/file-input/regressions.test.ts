@@ -1526,3 +1526,13 @@ test("an archive that the glob matches does not also stand for an earlier file t
   });
   assert.deepEqual([outcome.violation, outcome.losses], [undefined, 1], report(outcome));
 });
+
+test("an open log that is renamed to an unusual name and compressed is no possible loss, also after a restart", async () => {
+  const wait = { op: "wait", ms: 1_000 } as const;
+  const archived = [append, wait, { op: "rename", to: "saved-1" }, wait, { op: "compress" }] as const;
+  for (const mode of [{}, { inotify: {} }])
+    await assertHolds(
+      { ...mode, ops: [...shipped, ...archived, poll, ackAll, poll, ackAll, poll, stop] },
+      { isLossless: true },
+    );
+});

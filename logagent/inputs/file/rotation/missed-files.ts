@@ -119,13 +119,14 @@ export class MissedFiles {
     if (last === undefined || findings.racedPaths.has(path)) return;
     const candidates = this.#candidates.get(path) ?? [];
     const history = this.#historyOf(facts, last, candidates);
-    const suspects = (await this.#suspects(history)).filter(
+    const fitting = (await this.#suspects(history)).filter(
       (file) =>
         isInWindow(file) &&
         context.deps.own?.whatIs(file.path, file.stats) === undefined &&
         // An event starts a scan in the middle of a rotation, so a link may have led to the file since.
         !hasFile(path, file.stats),
     );
+    const suspects = await this.#withoutKnownArchives(fitting, path);
     // The checkpoint of a log that was renamed to this path has another path.
     const isUnreported = (file: NamedFile) =>
       ![last, ...checkpoints].some(({ unclear }) => unclear?.includes(file.path));
@@ -187,6 +188,19 @@ export class MissedFiles {
     return switched === undefined
       ? ofPath
       : [...new Set([...ofPath, ...(await this.#leftBehind(switched, path))])];
+  }
+
+  /** A known file may be renamed to any name and compressed. No other search reads that archive unless a stream is missing. */
+  async #withoutKnownArchives(files: readonly NamedFile[], logPath: string): Promise<readonly NamedFile[]> {
+    const search = this.#search;
+    const others: NamedFile[] = [];
+    for (const file of files) {
+      const query = { ...file, logPath, mayBeNew: true, mayBeUnrelated: true };
+      const origin = isArchive(file) ? await search.origins.of(query) : NEW;
+      if (origin.kind === "copy") search.add({ ...file, logPath, origin, classification: undefined });
+      else others.push(file);
+    }
+    return others;
   }
 
   /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events will report. */
