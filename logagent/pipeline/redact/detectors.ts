@@ -164,8 +164,9 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
   const edits: Mask[] = [];
   // Testing for a match is faster than locating it.
   if (!pattern.test(span, meter)) return edits;
+  const maskedTo = () => edits.at(-1)?.end ?? 0;
   const add = (start: number, stop: number) => {
-    const unmasked = kind === "label" ? Math.max(start, edits.at(-1)?.end ?? 0) : start;
+    const unmasked = kind === "label" ? Math.max(start, maskedTo()) : start;
     if (unmasked < stop)
       edits.push({ start: unmasked, end: stop, replacement: rule.replace(span, unmasked, stop) });
   };
@@ -178,10 +179,10 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     const to = bounds[1]!;
     const isPastLimit = isUserPattern && matches > matchesMax;
     const [start, stop] = (isPastLimit ? [from, end] : locate(span, bounds)) ?? [to, to];
-    const maskedTo = edits.at(-1)?.end ?? 0;
+    const earlierMaskEnd = maskedTo();
     const attributes = kind === "label" ? insideOfTag(span, from, to) : undefined;
-    for (const inner of attributes === undefined ? [] : detect(detector, attributes, meter))
-      add(inner.start, inner.end);
+    if (attributes !== undefined)
+      for (const inner of detect(detector, attributes, meter)) add(inner.start, inner.end);
     add(start, stop);
     if (isPastLimit) break;
     if (start === stop && mayOverlap) at = from + 1;
@@ -189,7 +190,10 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     // This label's last byte may be the boundary that the next label starts with.
     // A label inside a mask may be none, so its value must not hide the text after that mask.
     else if (kind === "label")
-      at = Math.max(to - 1, Math.min(from < maskedTo ? maskedTo - 1 : stop, stop - PAIR_NAME_BYTES_MAX));
+      at = Math.max(
+        to - 1,
+        Math.min(from < earlierMaskEnd ? earlierMaskEnd - 1 : stop, stop - PAIR_NAME_BYTES_MAX),
+      );
     // What seems to be a value may be the name of the next pair.
     else if (kind === "pair" && stop - start <= PAIR_NAME_BYTES_MAX) at = to;
     else if (from < to) at = Math.max(to, stop);
