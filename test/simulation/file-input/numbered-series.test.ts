@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { IN_FULL_MS } from "../../../logagent/inputs/file/task/quiet-files.ts";
 import { FILLED_BYTES } from "../../../logagent/inputs/file/task/series.ts";
 import type { Operation } from "./scenario.ts";
-import { ackAll, poll, stop } from "./scenario-test.ts";
+import { ackAll, assertHolds, copytruncate, poll, stop } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
 const LINE = `${"x".repeat(1023)}\n`;
@@ -64,4 +64,15 @@ test("a file that the writer moves on to during the log's first scan is not take
       const paths = transcript.flatMap((line) => /^ +sent .* as (.+)$/.exec(line)?.[1] ?? []);
       assert.deepEqual(paths, ["/a.log", "/a.log.1", "/a.log.2", "/a.log.3"], `after ${afterCalls} calls`);
     }
+});
+
+test("a copy that is made during the log's first scan still precedes the log's next lines", async () => {
+  const append = { op: "append" } as const;
+  for (let afterCalls = 0; afterCalls < 12; afterCalls += 1)
+    for (const mode of [{}, { inotify: {} }])
+      await assertHolds({
+        ...mode,
+        glob: "*.log*",
+        ops: [poll, append, { op: "wait", ms: 25 }, { ...poll, afterCalls, during: [copytruncate, append] }],
+      });
 });

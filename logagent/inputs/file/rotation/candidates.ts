@@ -389,7 +389,7 @@ export class CandidateSearch {
       readonly unknown: readonly NamedFile[];
     },
   ): Promise<Origin> {
-    const { context, origins } = this;
+    const { findings, context, origins } = this;
     const { path: logPath, active } = facts;
     const { mayBeNew, hasNewArchive, older, known, unknown } = clues;
     const orphans = origins.orphansAt(logPath);
@@ -430,7 +430,7 @@ export class CandidateSearch {
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
     if (isArchive(file)) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
-    const isMatched = this.#isMatched(file);
+    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
     // `cp -p` sets an mtime from before the copy.
@@ -458,10 +458,11 @@ export class CandidateSearch {
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
   }
 
-  /** Whether the glob matches a file without a checkpoint. One that has appeared since the scan has no scan result yet. */
-  #isMatched(file: NamedFile): boolean {
-    const scanResult = this.findings.scanResults.get(fileKeyOf(file.stats));
-    return scanResult?.isMatched ?? (!isArchive(file) && this.context.matches(file.path));
+  /** Whether the writer has moved on to a matching file since the scan. A copy would be written before the log is truncated. */
+  #isNewLogAfter(file: NamedFile, logPath: string): boolean {
+    if (isArchive(file) || !this.context.matches(file.path)) return false;
+    const log = statOf(logPath);
+    return log !== undefined && file.stats.mtimeNs > log.mtimeNs;
   }
 
   /** Whether the file was never at the log's path, because it was created under its present name, as a copy is. */
@@ -479,7 +480,7 @@ export class CandidateSearch {
   #asCopyOfDeleted(file: Unknown, { path, checkpoints }: PathFacts): Origin | undefined {
     const name = this.#placedName(file, path);
     if (mayBeUnrelated({ name, isCompressed: false }, [])) return undefined;
-    const isMatched = this.#isMatched(file);
+    const isMatched = this.findings.scanResults.has(fileKeyOf(file.stats));
     const isLarge = file.stats.size > REPEAT_BYTES_MAX;
     // Another log may have the same header or the same lines, and a file that the glob matches is more likely such a log.
     const isUnlikelyOwnLog = isMatched ? name.isAppended && isLarge : name.isAppended || isLarge;
@@ -501,7 +502,8 @@ export class CandidateSearch {
     const candidates = files.map((file) => ({
       stats: file.stats,
       name: this.#placedName(file, logPath),
-      isMatched: this.#isMatched(file),
+      isMatched:
+        this.findings.scanResults.get(fileKeyOf(file.stats))?.isMatched ?? this.#isNewLogAfter(file, logPath),
       isCompressed: isArchive(file),
       startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
       isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
