@@ -1536,3 +1536,23 @@ test("an open log that is renamed to an unusual name and compressed is no possib
       { isLossless: true },
     );
 });
+
+test("the archive of a job's next run with the same lines does not pass for that of the known run", async () => {
+  const wait = { op: "wait", ms: 1_000 } as const;
+  const run = { op: "append", text: "backup ok\n" } as const;
+  const archiveAs = (to: string) => [wait, { op: "rename", to }, wait, { op: "compress" }, wait] as const;
+  const { violation, losses } = await simulate({
+    ops: [
+      run,
+      poll,
+      ackAll,
+      poll,
+      stop,
+      ...archiveAs("saved-1"),
+      run,
+      ...archiveAs("saved-2"),
+      { op: "create" },
+    ],
+  });
+  assert.deepEqual({ violation, losses }, { violation: undefined, losses: 1 });
+});

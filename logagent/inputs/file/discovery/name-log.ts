@@ -81,7 +81,7 @@ export class NameLog {
   rules: PathRules;
   /** No event is older. In milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
-  /** By checkpoint: the number of its file's first event. They pass to the entry's next task with the events. */
+  /** By checkpoint: the number of its file's first event. The map is here because the entry's next task inherits this log. */
   readonly firstEvents = new WeakMap<Checkpoint, number>();
   readonly #files = new Set<TrackedFile>();
   readonly #byPath = new Map<string, TrackedFile>();

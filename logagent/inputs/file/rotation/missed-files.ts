@@ -126,7 +126,8 @@ export class MissedFiles {
         // An event starts a scan in the middle of a rotation, so a link may have led to the file since.
         !hasFile(path, file.stats),
     );
-    const suspects = await this.#withoutKnownArchives(fitting, path);
+    const suspects: NamedFile[] = [];
+    for (const file of fitting) if (!(await this.#claimArchive(file, facts))) suspects.push(file);
     // The checkpoint of a log that was renamed to this path has another path.
     const isUnreported = (file: NamedFile) =>
       ![last, ...checkpoints].some(({ unclear }) => unclear?.includes(file.path));
@@ -190,17 +191,23 @@ export class MissedFiles {
       : [...new Set([...ofPath, ...(await this.#leftBehind(switched, path))])];
   }
 
-  /** A known file may be renamed to any name and compressed. No other search reads that archive unless a stream is missing. */
-  async #withoutKnownArchives(files: readonly NamedFile[], logPath: string): Promise<readonly NamedFile[]> {
+  /**
+   * A known file may be renamed to any name and compressed, and no other search reads that archive unless a stream is missing.
+   * Returns whether the file is such an archive, and then adds it to the findings. Equal bytes alone may be a job's next run.
+   */
+  async #claimArchive(file: NamedFile, { path: logPath, checkpoints }: PathFacts): Promise<boolean> {
     const search = this.#search;
-    const others: NamedFile[] = [];
-    for (const file of files) {
-      const query = { ...file, logPath, mayBeNew: true, mayBeUnrelated: true };
-      const origin = isArchive(file) ? await search.origins.of(query) : NEW;
-      if (origin.kind === "copy") search.add({ ...file, logPath, origin, classification: undefined });
-      else others.push(file);
-    }
-    return others;
+    const hasItsMtime = (checkpoint: Checkpoint) => {
+      // The checkpoint of an open file may not know of its last write yet.
+      const original = fileOfPlace(search.places.get(checkpoint));
+      const writtenAtMs = original ? Math.ceil(msOf(original.stats.mtimeNs)) : checkpoint.writtenAtMs;
+      return writtenAtMs !== undefined && hasMtimeOf(file.stats, { writtenAtMs });
+    };
+    if (!isArchive(file) || !checkpoints.some(hasItsMtime)) return false;
+    const origin = await search.origins.of({ ...file, logPath, mayBeNew: true, mayBeUnrelated: true });
+    if (origin.kind !== "copy") return false;
+    search.add({ ...file, logPath, origin, classification: undefined });
+    return true;
   }
 
   /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events will report. */
