@@ -118,7 +118,7 @@ export class FileOperations {
     }
     // logrotate compresses and shreds only the files that it has named.
     if (inode.paths.size !== 1 || !/[.-]\d+$|\.\d\.log$/.test(path)) return;
-    if (op.op === "compress") world.compress(path, op.zstd === true ? "zst" : "gz");
+    if (op.op === "compress") world.compress(path, op.zstd === true ? "zst" : "gz", op);
     if (op.op === "shred") this.#shred(inode);
   }
 

@@ -1556,3 +1556,19 @@ test("the archive of a job's next run with the same lines does not pass for that
   });
   assert.deepEqual({ violation, losses }, { violation: undefined, losses: 1 });
 });
+
+test("the kubelet's unseen archive precedes the next rotated file, although it has a later mtime", async () => {
+  const wait = { op: "wait", ms: 1_000 } as const;
+  // It compresses a rotated file just before the next rotation.
+  const period = [append, wait, { op: "compress", newMtime: true }, rotate] as const;
+  for (const mode of [{}, { inotify: {} }]) {
+    const { violation, transcript } = await simulate({
+      ...mode,
+      naming: "dated",
+      ops: [...shipped, stop, ...period, ...period, ...period, append],
+    });
+    assert.equal(violation, undefined);
+    const sent = transcript.filter((line) => line.includes("sent ")).join("\n");
+    assert.deepEqual(sent.match(/(?<=line )\d+/g), ["1", "2", "3", "4", "5"]);
+  }
+});

@@ -222,11 +222,12 @@ export class World {
   }
 
   /** Like `gzip` and `zstd --rm`: the compressed file keeps the mtime, and the original is deleted. */
-  compress(path: string, format: "gz" | "zst"): void {
+  compress(path: string, format: "gz" | "zst", { newMtime = false } = {}): void {
     const inode = this.at(path);
     if (inode === undefined || this.at(`${path}.${format}`) !== undefined) return;
     const bytes = (format === "gz" ? gzipSync : zstdCompressSync)(inode.content.bytes);
-    this.#copy(inode, `${path}.${format}`, "compressed", bytes).mtimeNs = inode.mtimeNs;
+    const archive = this.#copy(inode, `${path}.${format}`, "compressed", bytes);
+    if (!newMtime) archive.mtimeNs = inode.mtimeNs;
     this.closeWriter(inode);
     this.unlink(path);
   }
