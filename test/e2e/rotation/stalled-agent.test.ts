@@ -63,6 +63,24 @@ suite("rotations by hard link", () => {
       assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2", "3", "4"], []]);
     });
 
+  const rotatelogs = ": > a-2027010$i.log; rm -f a.log; ln a-2027010$i.log a.log";
+  for (const path of ["a.log", "*.log"])
+    test(`raise no alarm with rotatelogs -L and ${path}`, async (t) => {
+      const agent = await start(t, { entries: [{ path }] });
+      await agent.run(`for i in 1 2 3; do ${rotatelogs}; echo $i >> a.log; sleep 0.03; done`);
+      assert.deepEqual([agent.lines(), agent.warnings()], [["1", "2", "3"], []]);
+    });
+
+  for (const [name, saved] of Object.entries({
+    copied: "cp a.log a-20270101.log; sleep 0.05; chmod 640 a-20270101.log",
+    linked: "ln a.log a-20270101.log",
+  }))
+    test(`are not assumed for a new log after one that was ${name} and deleted`, async (t) => {
+      const agent = await start(t, { entries: [{ path: "a.log" }], before: "echo 0 > a.log" });
+      await agent.run(`${saved}; rm a.log; echo 1 > a.log; rm a.log; echo 2 > a.log`);
+      assert.ok(agent.losses().includes("a.log unknown: gone before it was opened"));
+    });
+
   test("lose no line with ln and rm", async (t) => {
     const agent = await start(t, { before: "echo 0 > a.log" });
     await agent.run(thrice("a.log", "ln a.log a.log.$i; rm a.log; : > a.log"));

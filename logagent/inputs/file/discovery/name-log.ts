@@ -51,6 +51,8 @@ export interface TrackedFile {
   arrival: "created" | "renamed" | "earlier";
   /** The path from which it was renamed to a matching one, or empty. */
   readonly renamedFrom: string;
+  /** The name that was created just before this one. This file may be a hard link to it. */
+  createdAfter?: string | undefined;
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
@@ -96,6 +98,7 @@ export class NameLog {
   readonly #renamedFolders: RenamedFolder[] = [];
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
+  #lastCreated: string | undefined;
   /** The first half of the last rename. */
   #lastMovedFrom: { readonly cookie: number; readonly path: string } | undefined;
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
@@ -245,11 +248,14 @@ export class NameLog {
       previous?.state === "named" &&
       !isCompressedName(path) &&
       unambiguousActivePaths(path).includes(join(dirname(path), "current"));
-    if (!isFinalName) this.#track(path, "created");
-    else {
+    if (isFinalName) {
       this.#byPath.delete(previous.path);
       this.#place(previous, path);
+    } else {
+      const file = this.#track(path, "created");
+      if (file !== undefined) file.createdAfter = this.#lastCreated;
     }
+    this.#lastCreated = path;
   }
 
   #beginRename(from: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {

@@ -16,6 +16,7 @@ import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   activePathsOf,
   isCompressedName,
+  isNamedAfter,
   parseCounter,
   unambiguousActiveNames,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -343,6 +344,7 @@ export class NameEvidence {
     // The search looks for the earlier targets of a symlink.
     const owed = gone
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file) && !this.#isInKnownArchive(file))
+      .filter((file) => !this.#isLinkToKnown(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .filter(({ logPath }) => deps.scans.mounts.linkTarget(logPath) === undefined);
     for (const { logPath: path, firstEvent } of owed) {
@@ -392,6 +394,17 @@ export class NameEvidence {
       before.some((one) => one.seen > 0 && hasMtimeOf(stats, one)) ||
       hasStream({ path, stats }, this.#context)
     );
+  }
+
+  /**
+   * `rotatelogs -L` creates a dated file, and then replaces the log with a hard link to it. A copy of the previous log raises the
+   * same events, so the log must have a second link now.
+   */
+  #isLinkToKnown({ state, logPath, createdAfter }: TrackedFile): boolean {
+    if (state !== "deleted" || createdAfter === undefined) return false;
+    if (!isNamedAfter(createdAfter, { log: logPath })) return false;
+    const links = this.#statOf(logPath)?.nlink ?? 0n;
+    return links > 1n && this.#isKnownFile(createdAfter);
   }
 
   /** A loss record needs a stream, so the file gets one that ends at once. */
