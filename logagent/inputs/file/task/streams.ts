@@ -271,8 +271,7 @@ export class Streams {
     const lastKnownMs = file?.mtimeMs ?? Math.max(age.writtenMs, checkpoint.writtenAtMs ?? 0);
     const [mtimeMs, nowMs] = [stamp ? msOf(stamp.mtimeNs) : lastKnownMs, this.context.deps.clock.wallMs()];
     // Only its mtime has placed a file that was never seen at its path, and it may have been written since.
-    const isWrittenSince = stamp !== undefined && mtimeMs !== age.writtenMs;
-    if (!stream.isActive && isWrittenSince && !wasAtPath(checkpoint)) {
+    if (!stream.isActive && stamp !== undefined && !wasAtPath(checkpoint)) {
       stream.age = { ...age, writtenMs: mtimeMs };
       path.insert(stream);
     }
