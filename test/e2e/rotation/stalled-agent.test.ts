@@ -71,13 +71,19 @@ suite("rotations by hard link", () => {
       assert.deepEqual([agent.lines(), agent.warnings()], [["1", "2", "3"], []]);
     });
 
-  for (const [name, saved] of Object.entries({
-    copied: "cp a.log a-20270101.log; sleep 0.05; chmod 640 a-20270101.log",
-    linked: "ln a.log a-20270101.log",
+  const lostLog = "rm a.log; echo 1 > a.log; rm a.log; echo 2 > a.log";
+  const linkTo = (target: string) => `: > ${target}; rm -f a.log; ln ${target} a.log; echo x >> a.log`;
+  for (const [name, command] of Object.entries({
+    "follows a copied one": `cp a.log a-20270101.log; sleep 0.05; chmod 640 a-20270101.log; ${lostLog}`,
+    "follows a linked one": `ln a.log a-20270101.log; ${lostLog}`,
+    "is between two linked ones": `ln a.log a-20270101.log; ${lostLog}; ln a.log a-20270102.log`,
+    "is a link to a reused name": ["a.log.1", "a.log.2", "a.log.1"].map(linkTo).join("; "),
+    "is a link to a truncated file": ["a-20270101.log", "a-20270101.log"].map(linkTo).join("; "),
+    "is a link to a replaced file": `${linkTo("a-20270101.log")}; rm a-2*; ${linkTo("a-20270101.log")}`,
   }))
-    test(`are not assumed for a new log after one that was ${name} and deleted`, async (t) => {
+    test(`don't excuse a deleted log that ${name}`, async (t) => {
       const agent = await start(t, { entries: [{ path: "a.log" }], before: "echo 0 > a.log" });
-      await agent.run(`${saved}; rm a.log; echo 1 > a.log; rm a.log; echo 2 > a.log`);
+      await agent.run(command);
       assert.ok(agent.losses().includes("a.log unknown: gone before it was opened"));
     });
 

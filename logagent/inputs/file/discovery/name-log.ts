@@ -51,8 +51,8 @@ export interface TrackedFile {
   arrival: "created" | "renamed" | "earlier";
   /** The path from which it was renamed to a matching one, or empty. */
   readonly renamedFrom: string;
-  /** The name that was created just before this one. This file may be a hard link to it. */
-  createdAfter?: string | undefined;
+  /** The path that was created just before this file, which may be a hard link to it. */
+  possibleTarget?: string | undefined;
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
@@ -81,6 +81,8 @@ export class NameLog {
   events = 0;
   /** The next task of the entry replaces them. */
   rules: PathRules;
+  /** The last matching file that was created. It stays here after it is accounted for. */
+  newest: Readonly<TrackedFile> | undefined;
   /** No event is older. In milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   /** By checkpoint: the number of its file's first event. The map is here because the entry's next task inherits this log. */
@@ -253,7 +255,7 @@ export class NameLog {
       this.#place(previous, path);
     } else {
       const file = this.#track(path, "created");
-      if (file !== undefined) file.createdAfter = this.#lastCreated;
+      if (file !== undefined) this.newest = Object.assign(file, { possibleTarget: this.#lastCreated });
     }
     this.#lastCreated = path;
   }

@@ -16,15 +16,16 @@ import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   activePathsOf,
   isCompressedName,
-  isNamedAfter,
+  isDate,
   parseCounter,
+  parseRotatedName,
   unambiguousActiveNames,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
-import { mayExist, realPathOf, statOf } from "../../../files/stat.ts";
+import { hasFile, mayExist, realPathOf, statOf } from "../../../files/stat.ts";
 import { fileKeyOf, hasMtimeOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -398,13 +399,15 @@ export class NameEvidence {
 
   /**
    * `rotatelogs -L` creates a dated file, and then replaces the log with a hard link to it. A copy of the previous log raises the
-   * same events, so the log must have a second link now.
+   * same events, so the file that is at the path now must be such a link, to another date.
    */
-  #isLinkToKnown({ state, logPath, createdAfter }: TrackedFile): boolean {
-    if (state !== "deleted" || createdAfter === undefined) return false;
-    if (!isNamedAfter(createdAfter, { log: logPath })) return false;
-    const links = this.#statOf(logPath)?.nlink ?? 0n;
-    return links > 1n && this.#isKnownFile(createdAfter);
+  #isLinkToKnown(file: TrackedFile): boolean {
+    const { newest } = this.#log;
+    if (file.state !== "deleted" || newest?.logPath !== file.logPath) return false;
+    const [target, newestTarget] = [datedTargetOf(file), datedTargetOf(newest)];
+    if (target === undefined || newestTarget === undefined || target === newestTarget) return false;
+    const active = this.#statOf(file.logPath);
+    return active !== undefined && hasFile(newestTarget, active) && this.#isKnownFile(target);
   }
 
   /** A loss record needs a stream, so the file gets one that ends at once. */
@@ -459,6 +462,14 @@ function exampleOf(pattern: string, letter: string): string {
   return pattern.replace(/\[([^\]])[^\]]*\]|\?|\*+/g, (wild, first = letter) =>
     wild.startsWith("*") ? letter + letter : first,
   );
+}
+
+/** A writer reuses a name with a number, and a truncation raises no event. */
+function datedTargetOf({ logPath, possibleTarget }: TrackedFile): string | undefined {
+  if (possibleTarget === undefined || dirname(possibleTarget) !== dirname(logPath)) return undefined;
+  const names = parseRotatedName(possibleTarget);
+  const isDated = names.some(({ original, suffix }) => original === basename(logPath) && isDate(suffix));
+  return isDated ? possibleTarget : undefined;
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {
