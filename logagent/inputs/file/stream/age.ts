@@ -136,6 +136,8 @@ function withoutCounter(suffix: string): string {
 }
 
 function suffixOfAge(age: Age): string {
+  // UNKNOWN_AGE is shared, and must not get a cached value.
+  if (age.path === "") return "";
   age.suffix ??= suffixOf(age.path);
   return age.suffix;
 }
