@@ -16,6 +16,8 @@ import {
   stop,
 } from "./scenario-test.ts";
 
+const second = { op: "wait", ms: 1_000 } as const;
+
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
   knownFault(
     "if it was empty at a stop and is deleted, and the next file's copy is compressed",
@@ -23,6 +25,20 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
     "It takes the archive for the deleted file's. A late write to a renamed file gives an archive the same times.",
     {
       ops: [{ op: "create" }, poll, stop, append, { op: "delete" }, append, copytruncate, { op: "compress" }],
+    },
+  );
+
+  faultOfPolling(
+    "if it is renamed to an unusual name, gets a late write, and is compressed",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The archive's mtime is from after the rename, so the file seems never to have been at the path.",
+    {
+      ops: [
+        ...[...shipped, append, second, { op: "rename", to: "saved-1" } as const, second],
+        ...[append, second, { op: "rename", to: "saved-2" } as const],
+        ...[{ op: "append to rotated" } as const, second, { op: "compress" } as const],
+        ...[{ op: "create" } as const, poll],
+      ],
     },
   );
 

@@ -1572,3 +1572,16 @@ test("the kubelet's unseen archive precedes the next rotated file, although it h
     assert.deepEqual(sent.match(/(?<=line )\d+/g), ["1", "2", "3", "4", "5"]);
   }
 });
+
+test("a known file's archive does not hide the next file, whose late write has moved its mtime", () => {
+  const wait = { op: "wait", ms: 1_000 } as const;
+  const renameTo = (to: string) => [append, wait, { op: "rename", to }] as const;
+  return assertHolds({
+    ops: [
+      ...shipped,
+      ...[...renameTo("saved-1"), wait, { op: "compress" } as const],
+      ...[...renameTo("saved-2"), { op: "append to rotated" } as const, wait, { op: "compress" } as const],
+      ...[{ op: "create" } as const, poll],
+    ],
+  });
+});

@@ -458,7 +458,10 @@ export class CandidateSearch {
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
   }
 
-  /** Whether the writer has moved on to a matching file since the scan. A copy would be written before the log is truncated. */
+  /**
+   * Whether a matching file has appeared since the scan, and was written after the log. It is classified as if the scan had matched
+   * it. Once `copytruncate` has truncated the log, its copy is the older of the two.
+   */
   #isNewLogAfter(file: NamedFile, logPath: string): boolean {
     if (isArchive(file) || !this.context.matches(file.path)) return false;
     const log = statOf(logPath);

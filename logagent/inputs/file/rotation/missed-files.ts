@@ -197,15 +197,20 @@ export class MissedFiles {
    */
   async #claimArchive(file: NamedFile, { path: logPath, checkpoints }: PathFacts): Promise<boolean> {
     const search = this.#search;
-    const hasItsMtime = (checkpoint: Checkpoint) => {
+    const hasArchiveMtime = (checkpoint: Checkpoint) => {
       // The checkpoint of an open file may not know of its last write yet.
       const original = fileOfPlace(search.places.get(checkpoint));
       const writtenAtMs = original ? Math.ceil(msOf(original.stats.mtimeNs)) : checkpoint.writtenAtMs;
       return writtenAtMs !== undefined && hasMtimeOf(file.stats, { writtenAtMs });
     };
-    if (!isArchive(file) || !checkpoints.some(hasItsMtime)) return false;
+    if (!isArchive(file) || !checkpoints.some(hasArchiveMtime)) return false;
+    // A file with the next number may be the log's next file, even if its times don't show that.
+    const { template } = changingPartOf(file.path);
+    const isSibling = ({ path }: NamedFile) =>
+      path !== file.path && changingPartOf(path).template === template;
+    if ((await this.#newFilesIn(dirname(file.path))).some(isSibling)) return false;
     const origin = await search.origins.of({ ...file, logPath, mayBeNew: true, mayBeUnrelated: true });
-    if (origin.kind !== "copy") return false;
+    if (origin.kind !== "copy" || !hasArchiveMtime(origin.checkpoint)) return false;
     search.add({ ...file, logPath, origin, classification: undefined });
     return true;
   }
