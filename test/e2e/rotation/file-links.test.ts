@@ -1,10 +1,8 @@
 // Two entries reach one log, and one of them through a symlink to the file. Only the first entry has a filter, which shows who ships.
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { ensureLogrotate } from "../../support/deps/programs.js";
 import { type Setup, start } from "./stalled-agent.ts";
 
-const { program, libraries } = await ensureLogrotate();
 const exclude = ["debug"];
 const redact = [{ pattern: "password=", replacement: "" }];
 const write = (line: number, log: string) => `sleep 0.03; printf 'debug\\n${line}\\n' >> ${log}; sleep 0.03`;
@@ -103,7 +101,7 @@ suite("a program that switches a symlink to each day's file", () => {
 });
 
 suite("a log with a fixed symlink is shipped by the first entry", () => {
-  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const logrotate = "logrotate -fs state config";
   const rotate = (line: number) =>
     `${write(line, "real/pay.log")}; ${logrotate}; ${write(line + 1, "real/pay.log")}`;
 

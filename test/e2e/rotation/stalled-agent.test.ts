@@ -11,10 +11,7 @@ import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
 import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
-import { ensureLogrotate } from "../../support/deps/programs.js";
 import { type Setup, start } from "./stalled-agent.ts";
-
-const { program, libraries } = await ensureLogrotate();
 
 suite("a file that the agent never saw at its path is shipped without a warning", () => {
   const cases: Record<string, Setup & { readonly command: string }> = {
@@ -342,7 +339,7 @@ test("an archive does not stand for an earlier file whose archive it has replace
 
 suite("there is no loss record after", () => {
   const logrotate = (options: string, times = 3) =>
-    `printf '%s\\n' "$PWD/a.log {" 'rotate 9' ${options} '}' > ../conf; chmod 644 ../conf; for i in $(seq ${times}); do echo line $i >> a.log; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf; done`;
+    `printf '%s\\n' "$PWD/a.log {" 'rotate 9' ${options} '}' > ../conf; chmod 644 ../conf; for i in $(seq ${times}); do echo line $i >> a.log; sleep 0.03; logrotate -f -s ../state ../conf; done`;
   const cases: readonly (readonly [name: string, command: string])[] = [
     ["sed -i", "sed -i s/0/1/ a.log; sed -i s/1/2/ a.log"],
     [
@@ -692,8 +689,7 @@ suite("a log whose first path no longer leads to it is shipped once, in order an
         const agent = await start(t, { entries, before });
         let line = 0;
         const write = () => `sleep 0.03; echo ${++line} >> real/a.log; sleep 0.03`;
-        const rotate = () =>
-          `${write()}; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; ${write()}`;
+        const rotate = () => `${write()}; logrotate -fs state config; ${write()}`;
         await agent.run(rotate());
         entries[0] = { path: to };
         await (from === to ? agent.run(change) : agent.runWhileStopped(change));
@@ -904,7 +900,7 @@ suite("of two entries that reach a log through different directory symlinks, the
     const written = ["0"];
     const write = () =>
       `sleep 0.03; echo password=${written.push(`${written.length}`) - 1} >> real/pay.log; sleep 0.03`;
-    const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+    const logrotate = "logrotate -fs state config";
     const rotate = () => `${write()}; ${logrotate}; ${write()}`;
     return { create: `mkdir -p real/old; ${config}; echo 0 > real/pay.log`, written, write, rotate };
   }
@@ -1012,7 +1008,7 @@ suite("an earlier entry with a directory symlink", () => {
 
 suite("a catch-all entry", () => {
   const redact = [{ pattern: "password=", replacement: "" }];
-  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const logrotate = "logrotate -fs state config";
   const write = (line: number | string, log = "log/pay.log") =>
     `sleep 0.03; echo password=${line} >> ${log}; sleep 0.03`;
   const entries = [{ path: "log/pay.log", redact }, { path: "log/*" }];
@@ -1310,7 +1306,7 @@ suite("a catch-all entry", () => {
 
 suite("logrotate's renamecopy repeats no line of a log that is written again much later", () => {
   const config = `printf '%s\\n' "$PWD/log/pay.log {" 'rotate 9' renamecopy '}' > config`;
-  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const logrotate = "logrotate -fs state config";
   for (const paths of [["pay.log"], ["pay.log", "*"]])
     test(`with the entries [${paths}]`, async (t) => {
       const entries = paths.map((path) => ({ path: `log/${path}` }));
@@ -1324,7 +1320,7 @@ suite("logrotate's renamecopy repeats no line of a log that is written again muc
 });
 
 suite("another log's archive in a shared olddir is no possible loss", () => {
-  const logrotate = `LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config`;
+  const logrotate = "logrotate -fs state config";
   for (const [web, ...others] of [
     ["log/web.log"],
     ["log/web.log", "log/*.log"],
@@ -1671,7 +1667,7 @@ suite("the first archive of a log is no copy over an older one", () => {
 test("an app.1.log that is older than its entry causes no alarm when logrotate compresses later ones", async (t) => {
   const config = `printf '%s/app.log {\\nrotate 7\\ncreate\\ncompress\\ndelaycompress\\nextension .log\\n}\\n' "$PWD" > conf; chmod 644 conf`;
   const day = (line: number) =>
-    `echo ${line} >> app.log; sleep 0.05; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s status.state conf; sleep 0.05`;
+    `echo ${line} >> app.log; sleep 0.05; logrotate -f -s status.state conf; sleep 0.05`;
   const agent = await start(t, { before: `${config}; ${day(0)}; ${day(1)}` });
   for (const line of [2, 3]) await agent.run(day(line));
   await agent.runWhileStopped(":");
@@ -1697,7 +1693,7 @@ suite("beside an empty app.log that then gets a line", () => {
 });
 
 suite("logrotate rotates a log that ignoreOlderThanSeconds skips", () => {
-  const logrotate = `sleep 0.05; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; sleep 0.05`;
+  const logrotate = "sleep 0.05; logrotate -fs state config; sleep 0.05";
   function startWith(t: TestContext, options: string) {
     const config = `printf '%s\\n' "$PWD/log/a.log {" 'rotate 9' ${options} '}' > config`;
     return start(t, {
@@ -1725,7 +1721,7 @@ suite("logrotate rotates a log that ignoreOlderThanSeconds skips", () => {
 });
 
 suite("excludePaths keeps the rotated files out of the glob", () => {
-  const logrotate = `sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -fs state config; sleep 0.03`;
+  const logrotate = "sleep 0.03; logrotate -fs state config; sleep 0.03";
   const day = (line: number) => `echo ${line} >> log/a.log; ${logrotate}`;
   for (const [path, excluded, option] of [
     ["log/**/*.log", "/**/old/", "'olddir old'"],
@@ -1830,7 +1826,7 @@ for (const [name, before, command] of [
 
 suite("with logrotate", () => {
   const logrotate = (log: string, options: string) =>
-    `printf '%s\\n' "$PWD/${log} {" ${options} '}' > ../conf; chmod 644 ../conf; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf`;
+    `printf '%s\\n' "$PWD/${log} {" ${options} '}' > ../conf; chmod 644 ../conf; sleep 0.03; logrotate -f -s ../state ../conf`;
 
   for (const options of ["copytruncate", "copytruncate compress delaycompress"])
     for (const next of [":", "echo 1 >> a.log"])

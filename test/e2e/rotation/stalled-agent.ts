@@ -13,7 +13,12 @@ import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sourc
 import type { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
+import { ensureLogrotate } from "../../support/deps/programs.js";
 import { SourceFixture } from "../../support/source-fixture.ts";
+
+const logrotate = await ensureLogrotate();
+/** In a command, `logrotate` is the downloaded program, whether or not the host has its own. */
+const PRELUDE = `logrotate() { LD_LIBRARY_PATH='${logrotate.libraries.join(":")}' '${logrotate.program}' "$@"; }\n`;
 
 export interface Setup {
   readonly entries?: readonly (Partial<FileEntry> & { readonly path: string })[];
@@ -67,7 +72,7 @@ export async function start(
     watcher.close();
     await fixture[Symbol.asyncDispose]();
   });
-  const exec = (command: string) => execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
+  const exec = (command: string) => execSync(PRELUDE + command, { cwd: fixture.path(""), stdio: "pipe" });
   async function run(command: string, { polls = 8, everyMs = 1_000 } = {}): Promise<void> {
     exec(command);
     for (let poll = 0; poll < polls; poll += 1) {
