@@ -39,8 +39,8 @@ export interface FoundFiles {
   readonly refusals: readonly Problem[];
   /** The directories that the walk has looked into, in which a new file would appear. */
   readonly folders: readonly string[];
-  /** All paths are in these directories, and none is a symlink. */
-  readonly isListed: boolean;
+  /** The first name that the walk has met and that may be a symlink. Without one, all paths are in `folders`. */
+  readonly firstLink: string | undefined;
   /** See `WalkOptions.skips`. */
   readonly hasSkipped: boolean;
 }
@@ -88,14 +88,14 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
     problems: [...walk.problems.values()],
     refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
-    isListed: walk.isListed,
+    firstLink: walk.firstLink,
     hasSkipped: walk.hasSkipped,
   };
 }
 
 /** The matches that may be symlinks. */
-export function possibleLinks({ isListed, paths, seenFiles }: FoundFiles): readonly string[] {
-  return isListed ? [] : [...new Set(paths).difference(new Set(seenFiles))];
+export function possibleLinks({ firstLink, paths, seenFiles }: FoundFiles): readonly string[] {
+  return firstLink === undefined ? [] : [...new Set(paths).difference(new Set(seenFiles))];
 }
 
 /** The paths that a `rotated` glob matches, and their directories. */
@@ -170,7 +170,7 @@ class Walk {
   readonly problems = new Map<string, Problem>();
   readonly refusals = new Map<string, Problem>();
   readonly folders = new Set<string>();
-  isListed = true;
+  firstLink: string | undefined;
   hasSkipped = false;
   readonly #signal: AbortSignal;
   readonly #mounts: MountTable;
@@ -220,7 +220,7 @@ class Walk {
       this.paths.add(path);
       this.#enter(dirname(path));
     }
-    this.isListed &&= isNoLink(typeAt(path, refusal));
+    if (mayBeLink(typeAt(path, refusal))) this.firstLink ??= path;
   }
 
   #enter(folder: string): void {
@@ -295,7 +295,7 @@ class Walk {
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
     const type = entry === undefined ? typeAt(path, refusal) : typeOf(entry);
-    this.isListed &&= isNoLink(type);
+    if (mayBeLink(type)) this.firstLink ??= path;
     if (refusal !== undefined) this.#refuse(path, refusal);
     else if (this.paths.size >= this.#filesMax) this.#full();
     else {
@@ -433,7 +433,7 @@ class Walk {
 
   #isLinkToFolder(entry: Entry, path: string): boolean {
     if (!entry.isSymbolicLink()) return false;
-    this.isListed = false;
+    this.firstLink ??= path;
     // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
     // A symlink loop or an inaccessible directory matches nothing.
@@ -453,8 +453,8 @@ function typeOf(entry: Omit<Entry, "name"> | undefined): NameType {
   return entry.isFile() ? "file" : "other";
 }
 
-function isNoLink(type: NameType): boolean {
-  return type !== "link" && type !== "unknown";
+function mayBeLink(type: NameType): boolean {
+  return type === "link" || type === "unknown";
 }
 
 function literalDepth(glob: Glob): number {

@@ -55,7 +55,7 @@ export async function collectFileFacts(
   const binaries: string[] = [];
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
   const slice = new TimeSlice(systemClock);
-  let hasNoLinks = found.isListed;
+  let link = found.firstLink;
   let readable = 0;
   let compressed = 0;
   for (const path of found.paths) {
@@ -65,7 +65,7 @@ export async function collectFileFacts(
       binaries.push(path);
       continue;
     }
-    if (there.kind === "file") hasNoLinks &&= there.stats.hasOneName;
+    if (there.kind === "file" && !there.stats.hasOneName) link ??= path;
     const opened = there.kind === "file" ? openLogFile(path, limits) : there;
     if (opened.kind === "refused") {
       if (opened.problem.code === "file-permission-denied") denied.push(path);
@@ -114,7 +114,7 @@ export async function collectFileFacts(
     notes: binaryFileNotes(binaries),
     folders: [...watchedFolders].slice(0, watchedFoldersMax() + COPY_FOLDERS_MAX),
     topics: [...topics],
-    whyPolled: whyPolled({ ...found, hasNoLinks }, (folder) => limits.mounts.whyUnwatchable(folder)),
+    whyPolled: whyPolled({ ...found, link }, (folder) => limits.mounts.whyUnwatchable(folder)),
   };
 }
 

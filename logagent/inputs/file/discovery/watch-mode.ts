@@ -5,10 +5,10 @@ import { watchedFoldersMax } from "./watch-limits.ts";
  * `whyUnwatched` says why events would miss a change in a directory.
  */
 export function whyPolled(
-  { folders, hasNoLinks }: { readonly folders: readonly string[]; readonly hasNoLinks: boolean },
+  { folders, link }: { readonly folders: readonly string[]; readonly link?: string | undefined },
   whyUnwatched: (folder: string) => string | undefined,
 ): string | undefined {
-  if (!hasNoLinks) return "a file has a symlink or a second hard link";
+  if (link !== undefined) return `${link} may be a symlink or a second hard link`;
   if (folders.length > watchedFoldersMax()) return `it has more than ${watchedFoldersMax()} directories`;
   for (const folder of folders) {
     const why = whyUnwatched(folder);

@@ -127,16 +127,17 @@ export class GlobMatcher {
     const isPartial = options.within !== undefined;
     if (deps.owners.entryCount > 1) options.onLinks?.(possibleLinks(found), { isPartial });
     let present = await this.#statAll(found.paths, options);
-    const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
+    const hasNoSymlinks = found.firstLink === undefined;
+    const targets = hasNoSymlinks ? [] : this.#unlistedTargets(present, found.paths);
     if (targets.length > 0)
       present = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
-    await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
+    await this.#own.removeFrom(present, { ...options, hasNoSymlinks, isPartial });
     const misspelled =
       found.paths.length === 0 && !isPartial ? literalNameProblem(patterns.path, mounts) : undefined;
     const problems = [...found.problems, ...found.refusals];
     if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
     this.#context.problems.replace("folder: ", new Map(problems.map((one) => [one.message, one])));
-    const hasNoLinks = found.isListed && present.values().every(({ stats }) => stats.hasOneName);
+    const hasNoLinks = hasNoSymlinks && present.values().every(({ stats }) => stats.hasOneName);
     return {
       present,
       hasNoLinks,
@@ -235,10 +236,10 @@ export class OwnMatches {
     this.#context = context;
   }
 
-  /** `isListed`: no path is a symbolic link. `isPartial`: there are more matches. Rejects with the signal's reason. */
+  /** `isPartial`: there are more matches. Rejects with the signal's reason. */
   async removeFrom(
     present: Map<string, { readonly paths: readonly string[]; readonly stats: FileIdentity }>,
-    options: { readonly signal: AbortSignal; readonly isListed: boolean; readonly isPartial: boolean },
+    options: { readonly signal: AbortSignal; readonly hasNoSymlinks: boolean; readonly isPartial: boolean },
   ): Promise<void> {
     const { own, clock } = this.#context.deps;
     if (own === undefined) return;
@@ -246,7 +247,7 @@ export class OwnMatches {
     this.#version = own.version;
     const problems = new Map<string, Problem>();
     const slice = new TimeSlice(clock);
-    const realOf = options.isListed ? byRealFolders() : realPathOf;
+    const realOf = options.hasNoSymlinks ? byRealFolders() : realPathOf;
     for (const [key, { paths, stats }] of present) {
       if (this.#readable.has(key)) continue;
       if (slice.isOver) await slice.yieldTurn(options);

@@ -289,7 +289,7 @@ export class ScanPlanner {
     const whyUnwatched = (folder: string) =>
       watches?.covers([folder]) ? undefined : "has no complete watch";
     this.isWatched =
-      watches !== undefined && whyPolled({ folders, hasNoLinks: mayBeWatched }, whyUnwatched) === undefined;
+      mayBeWatched && watches !== undefined && whyPolled({ folders }, whyUnwatched) === undefined;
     watched.isTrusted = this.isWatched || this.trustsFolders;
     if (!watched.isTrusted) quiet.unwatchAll();
     neighbors.setWatched(this.isWatched ? this.folders : undefined);

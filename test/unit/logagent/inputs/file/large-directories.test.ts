@@ -89,7 +89,9 @@ suite("a directory with very many names", () => {
       const changed = ["000007.log", "pod/app", "deleted.log", "file"];
       const within = new Subtrees(changed.map((name) => join(folder, name)));
       const turns = await turnsWhile(async () => {
-        assert.partialDeepStrictEqual(await find("*.log", { within }), { isListed: false });
+        assert.partialDeepStrictEqual(await find("*.log", { within }), {
+          firstLink: join(folder, "000007.log"),
+        });
         const { paths } = await find("**/*.log", { within });
         assert.deepEqual(paths, [join(folder, "000007.log"), join(folder, "pod/app/0.log")]);
       });
