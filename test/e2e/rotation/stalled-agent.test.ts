@@ -759,6 +759,34 @@ for (const compress of [":", "gzip pods/0.log.20270105-100000"])
     assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
   });
 
+suite("files that are rotated during a stop keep their order", () => {
+  const rotate = (to: string, line: number) => `mv a.log ${to}; sleep 0.03; echo ${line} > a.log`;
+  const cases = {
+    "after a late write to an unseen one": [
+      ...[rotate("a.log.3", 1), rotate("a.log.2", 3)],
+      ...["echo 2 >> a.log.2", rotate("a.log.1", 4)],
+    ],
+    "after a touch of an unseen one": [
+      ...[rotate("a.log.3", 1), "echo 2 >> a.log", rotate("a.log.2", 3)],
+      ...["touch a.log.2", rotate("a.log.1", 4)],
+    ],
+    "if their names are in local time, and daylight saving time ends": [
+      ...["seq 2 >> a.log", rotate("a.log.20271031-025000", 3), "gzip a.log.20271031-025000"],
+      ...[rotate("a.log.20271031-021000", 4), "gzip a.log.20271031-021000"],
+    ],
+    "if their names have different date formats": [
+      ...["seq 2 >> a.log", rotate("a.log-20270101", 3)],
+      ...[rotate("a.log.2027-01-02", 4), "gzip a.log.2027-01-02"],
+    ],
+  };
+  for (const [name, steps] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, { entries: [{ path: "a.log" }], before: "echo 0 > a.log" });
+      await agent.runWhileStopped([":", ...steps].join("; sleep 0.03; "));
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "1", "2", "3", "4"], []]);
+    });
+});
+
 suite("a change that takes a log from its sink is rolled back", () => {
   for (const [name, change] of [
     ["another sink", { sinks: ["dr"] as string[] }],

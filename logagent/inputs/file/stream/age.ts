@@ -82,7 +82,10 @@ export function compareAges(a: Age, b: Age): number {
   // The file that was created first was written last. Either that was a late write, or the other file is a copy of it.
   if (byCreation !== 0)
     return suffixes.includes("") || compareSuffixes(...suffixes) * byWrite <= 0 ? byCreation : byWrite;
-  const byDate = compareDates(a, b);
+  // The kubelet compresses a file one rotation later and does not keep its mtime, but the date in its name is still right.
+  const byDate = suffixes.every(isDate)
+    ? compareSuffixes(withoutCounter(suffixes[0]), withoutCounter(suffixes[1]))
+    : 0;
   if (byDate !== 0) return byDate;
   if (Math.abs(byWrite) > ROUNDING_MS) return byWrite;
   // Both files ended in the same clock tick. Counters may run either way, so they outrank `rank` only if a creation time agrees.
@@ -90,16 +93,6 @@ export function compareAges(a: Age, b: Age): number {
   return bySuffix !== 0 && wasCreatedBeforeLastWrite(bySuffix < 0 ? a : b)
     ? bySuffix
     : a.rank - b.rank || bySuffix;
-}
-
-/**
- * Orders two files by the dates in their names, or returns 0. The kubelet compresses a file one rotation later and does not keep
- * its mtime, but the date is still right.
- */
-export function compareDates(a: Age, b: Age): number {
-  const suffixes = [suffixOfAge(a), suffixOfAge(b)] as const;
-  if (!suffixes.every(isDate)) return 0;
-  return compareSuffixes(withoutCounter(suffixes[0]), withoutCounter(suffixes[1]));
 }
 
 /** For sorting rotated files that have no checkpoint. */

@@ -3,7 +3,7 @@ import type { FileStamp } from "../../../files/times.ts";
 import { type Flush, LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
 import { type BytesHash, type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { AckTracker } from "./acks.ts";
-import { type Age, compareAges, compareDates, UNKNOWN_AGE } from "./age.ts";
+import { type Age, compareAges, UNKNOWN_AGE } from "./age.ts";
 import { wasAtPath } from "./blind-window.ts";
 import type { Known } from "./compare.ts";
 import { type Location, restoredLocation } from "./transitions.ts";
@@ -262,9 +262,9 @@ export class LogPath {
 function compareStreams(a: Stream, b: Stream): number {
   const [startOfA, startOfB] = [a.checkpoint?.startedAtMs, b.checkpoint?.startedAtMs];
   if (startOfA !== undefined && startOfB !== undefined) return startOfA - startOfB;
-  // An archive's `startedAtMs` may be the time of its compression.
-  const byDate = a.age.createdMs === 0 || b.age.createdMs === 0 ? compareDates(a.age, b.age) : 0;
-  if (byDate !== 0) return byDate;
+  // An unseen file gets its `startedAtMs` from its mtime, which a late write or a compression may have moved.
+  const isUnseen = ({ checkpoint }: Stream) => checkpoint === undefined || !wasAtPath(checkpoint);
+  if (isUnseen(a) && isUnseen(b)) return compareAges(a.age, b.age);
   // After the clock was set back, `startedAtMs` may be later than the mtime.
   const startOf = ({ checkpoint, age }: Stream) =>
     Math.min(checkpoint?.startedAtMs ?? age.writtenMs, age.writtenMs || Number.POSITIVE_INFINITY);
