@@ -1573,15 +1573,16 @@ test("the kubelet's unseen archive precedes the next rotated file, although it h
   }
 });
 
-test("a known file's archive does not hide the next file, whose late write has moved its mtime", () => {
+test("a known file's archive does not hide the next file, whose late write has moved its mtime", async () => {
   const wait = { op: "wait", ms: 1_000 } as const;
   const renameTo = (to: string) => [append, wait, { op: "rename", to }] as const;
-  return assertHolds({
-    ops: [
-      ...shipped,
-      ...[...renameTo("saved-1"), wait, { op: "compress" } as const],
-      ...[...renameTo("saved-2"), { op: "append to rotated" } as const, wait, { op: "compress" } as const],
-      ...[{ op: "create" } as const, poll],
-    ],
-  });
+  for (const next of ["saved-2", "kept-2"])
+    await assertHolds({
+      ops: [
+        ...shipped,
+        ...[...renameTo("saved-1"), wait, { op: "compress" } as const],
+        ...[...renameTo(next), { op: "append to rotated" } as const, wait, { op: "compress" } as const],
+        ...[{ op: "create" } as const, poll],
+      ],
+    });
 });

@@ -204,10 +204,10 @@ export class MissedFiles {
       return writtenAtMs !== undefined && hasMtimeOf(file.stats, { writtenAtMs });
     };
     if (!isArchive(file) || !checkpoints.some(hasArchiveMtime)) return false;
-    // A file with the next number may be the log's next file, even if its times don't show that.
+    // Another archive, or a file with the next number, may be the log's next file, even if its times don't show that.
     const { template } = changingPartOf(file.path);
-    const isSibling = ({ path }: NamedFile) =>
-      path !== file.path && changingPartOf(path).template === template;
+    const isSibling = (other: NamedFile) =>
+      other.path !== file.path && (isArchive(other) || changingPartOf(other.path).template === template);
     if ((await this.#newFilesIn(dirname(file.path))).some(isSibling)) return false;
     const origin = await search.origins.of({ ...file, logPath, mayBeNew: true, mayBeUnrelated: true });
     if (origin.kind !== "copy" || !hasArchiveMtime(origin.checkpoint)) return false;
