@@ -68,6 +68,14 @@ suite("rotations by hard link", () => {
       assert.deepEqual([agent.lines(), agent.warnings()], [["1", "2", "3"], []]);
     });
 
+  test("raise no alarm with rotatelogs -L, Unix times and two logs", async (t) => {
+    const agent = await start(t);
+    const rotate = ": > $log.179945280$i; rm -f $log; ln $log.179945280$i $log; echo $log $i >> $log";
+    await agent.run(`for i in 1 2; do for log in a.log b.log; do ${rotate}; sleep 0.03; done; done`);
+    const lines = ["a.log 1", "a.log 2", "b.log 1", "b.log 2"];
+    assert.deepEqual([agent.lines().toSorted(), agent.warnings()], [lines, []]);
+  });
+
   const lostLog = "rm a.log; echo 1 > a.log; rm a.log; echo 2 > a.log";
   const linkTo = (target: string) => `: > ${target}; rm -f a.log; ln ${target} a.log; echo x >> a.log`;
   for (const [name, command] of Object.entries({

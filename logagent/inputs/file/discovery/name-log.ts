@@ -81,8 +81,6 @@ export class NameLog {
   events = 0;
   /** The next task of the entry replaces them. */
   rules: PathRules;
-  /** The last matching file that was created. It stays here after it is accounted for. */
-  newest: Readonly<TrackedFile> | undefined;
   /** No event is older. In milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   /** By checkpoint: the number of its file's first event. The map is here because the entry's next task inherits this log. */
@@ -92,6 +90,8 @@ export class NameLog {
   /** The files that have an archive, by its path without the extension. */
   readonly #byArchiveSource = new Map<string, TrackedFile>();
   readonly #byOwnArchive = new Map<string, TrackedFile>();
+  /** By log path: the last file that was created there. It stays while any file of that log is tracked. */
+  readonly #newest = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** By log path: the files that were renamed out of the watched directories. A new rotated name of the log may be their return. */
@@ -125,6 +125,10 @@ export class NameLog {
 
   at(path: string): Readonly<TrackedFile> | undefined {
     return this.#byPath.get(path);
+  }
+
+  newestOf(logPath: string): Readonly<TrackedFile> | undefined {
+    return this.#newest.get(logPath);
   }
 
   /** Whether the file was renamed from this directory to one that is not watched, and can't have come back. */
@@ -226,6 +230,8 @@ export class NameLog {
     this.#renamedFolders.splice(0, firstNeeded < 0 ? this.#renamedFolders.length : firstNeeded);
     for (const index of [this.#byOwnArchive, this.#byArchiveSource])
       for (const [path, file] of index) if (!this.#files.has(file)) index.delete(path);
+    const logs = new Set(this.#files.values().map(({ logPath }) => logPath));
+    for (const path of this.#newest.keys()) if (!logs.has(path)) this.#newest.delete(path);
     for (const [cookie, { files }] of this.#renames)
       if (!files.some((file) => this.#files.has(file))) this.#renames.delete(cookie);
   }
@@ -255,7 +261,10 @@ export class NameLog {
       this.#place(previous, path);
     } else {
       const file = this.#track(path, "created");
-      if (file !== undefined) this.newest = Object.assign(file, { possibleTarget: this.#lastCreated });
+      if (file !== undefined) {
+        file.possibleTarget = this.#lastCreated;
+        this.#newest.set(path, file);
+      }
     }
     this.#lastCreated = path;
   }

@@ -50,6 +50,8 @@ const LOSS_EVERY_MS = 60_000;
 /** A file that is renamed during each pass is left to the task's last search. */
 const FOLLOW_PASSES = 3;
 const REASON = "gone before it was opened";
+/** The suffix that rotatelogs appends by default. */
+const UNIX_TIME = /^\d{10}$/;
 const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctimeNs: 0n } as const;
 
 type FoundFile = NamedFile & Pick<Candidate, "logPath">;
@@ -402,7 +404,7 @@ export class NameEvidence {
    * same events, so the file that is at the path now must be such a link, to another date.
    */
   #isLinkToKnown(file: TrackedFile): boolean {
-    const { newest } = this.#log;
+    const newest = this.#log.newestOf(file.logPath);
     if (file.state !== "deleted" || newest?.logPath !== file.logPath) return false;
     const [target, newestTarget] = [datedTargetOf(file), datedTargetOf(newest)];
     if (target === undefined || newestTarget === undefined || target === newestTarget) return false;
@@ -464,11 +466,15 @@ function exampleOf(pattern: string, letter: string): string {
   );
 }
 
-/** A writer reuses a name with a number, and a truncation raises no event. */
+/**
+ * The file that the log may be a hard link to, if it has the log's name and a date or a Unix time. A name with a counter is not
+ * returned, because its writer reuses it, and no event shows that truncation.
+ */
 function datedTargetOf({ logPath, possibleTarget }: TrackedFile): string | undefined {
   if (possibleTarget === undefined || dirname(possibleTarget) !== dirname(logPath)) return undefined;
   const names = parseRotatedName(possibleTarget);
-  const isDated = names.some(({ original, suffix }) => original === basename(logPath) && isDate(suffix));
+  const isTime = (suffix: string) => isDate(suffix) || UNIX_TIME.test(suffix);
+  const isDated = names.some(({ original, suffix }) => original === basename(logPath) && isTime(suffix));
   return isDated ? possibleTarget : undefined;
 }
 
