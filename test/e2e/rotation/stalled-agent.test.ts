@@ -778,11 +778,19 @@ suite("files that are rotated during a stop keep their order", () => {
       ...[rotate("a.log.3", 1), "echo 2 >> a.log", rotate("a.log.2", 3)],
       ...["touch a.log.2", rotate("a.log.1", 4)],
     ],
-    "if their names are in local time, and daylight saving time ends": [
+    "if daylight saving time ends between the names of a known and an unseen one": [
       ...["seq 2 >> a.log", rotate("a.log.20271031-025000", 3), "gzip a.log.20271031-025000"],
       ...[rotate("a.log.20271031-021000", 4), "gzip a.log.20271031-021000"],
     ],
-    "if their names have different date formats": [
+    "if daylight saving time ends between two copies": [
+      "seq 2 >> a.log",
+      "cp a.log a.log.20271031-025000; : > a.log",
+      "echo 3 >> a.log",
+      "cp a.log a.log.20271031-021000; : > a.log",
+      "echo 4 >> a.log",
+      "gzip a.log.20271031-021000",
+    ],
+    "if a known and an unseen one have different date formats": [
       ...["seq 2 >> a.log", rotate("a.log-20270101", 3)],
       ...[rotate("a.log.2027-01-02", 4), "gzip a.log.2027-01-02"],
     ],

@@ -1573,6 +1573,23 @@ test("the kubelet's unseen archive precedes the next rotated file, although it h
   }
 });
 
+for (const rotation of [rotate, copytruncate])
+  test(`a backlog keeps its order after ${rotation.op} if a stop gives it a new mtime, without creation times`, async () => {
+    const wait = { op: "wait", ms: 1_000 } as const;
+    const period = [wait, rotation, wait, append];
+    const { violation, transcript } = await simulate({
+      hasBirthTimes: false,
+      ops: [
+        ...[...shipped, stop, append, ...period, ...period],
+        ...[{ op: "brokers down" } as const, start, poll, poll, stop],
+        ...[...period, ...period, wait, { op: "compress", file: 2, newMtime: true } as const],
+      ],
+    });
+    assert.equal(violation, undefined);
+    const sent = transcript.filter((line) => line.includes("sent ")).join("\n");
+    assert.deepEqual(sent.match(/(?<=line )\d+/g), ["1", "2", "3", "4", "5", "6"]);
+  });
+
 test("a known file's archive does not hide the next file, whose late write has moved its mtime", async () => {
   const wait = { op: "wait", ms: 1_000 } as const;
   const renameTo = (to: string) => [append, wait, { op: "rename", to }] as const;

@@ -90,7 +90,7 @@ export class NameLog {
   /** The files that have an archive, by its path without the extension. */
   readonly #byArchiveSource = new Map<string, TrackedFile>();
   readonly #byOwnArchive = new Map<string, TrackedFile>();
-  /** By log path: the last file that was created there. It stays while any file of that log is tracked. */
+  /** By log path. An item stays while any file of that log is tracked. */
   readonly #newest = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
@@ -127,6 +127,7 @@ export class NameLog {
     return this.#byPath.get(path);
   }
 
+  /** The last file that was created at the path, even if it is accounted for. */
   newestOf(logPath: string): Readonly<TrackedFile> | undefined {
     return this.#newest.get(logPath);
   }

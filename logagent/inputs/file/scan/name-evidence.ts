@@ -401,10 +401,11 @@ export class NameEvidence {
 
   /**
    * `rotatelogs -L` creates a dated file, and then replaces the log with a hard link to it. A copy of the previous log raises the
-   * same events, so the file that is at the path now must be such a link, to another date.
+   * same events, so the file that is at the path now must be such a link, to another date or time.
    */
   #isLinkToKnown(file: TrackedFile): boolean {
     const newest = this.#log.newestOf(file.logPath);
+    // The newest file may have been renamed to another log since.
     if (file.state !== "deleted" || newest?.logPath !== file.logPath) return false;
     const [target, newestTarget] = [datedTargetOf(file), datedTargetOf(newest)];
     if (target === undefined || newestTarget === undefined || target === newestTarget) return false;

@@ -263,16 +263,25 @@ function compareStreams(a: Stream, b: Stream): number {
   const [startOfA, startOfB] = [a.checkpoint?.startedAtMs, b.checkpoint?.startedAtMs];
   if (startOfA !== undefined && startOfB !== undefined) return startOfA - startOfB;
   // An unseen file gets its `startedAtMs` from its mtime, which a late write or a compression may have moved.
-  const isUnseen = ({ checkpoint }: Stream) => checkpoint === undefined || !wasAtPath(checkpoint);
-  if (isUnseen(a) && isUnseen(b)) return compareAges(a.age, b.age);
+  if (isUnseenAndUnshipped(a) && isUnseenAndUnshipped(b)) return compareAges(earliestAge(a), earliestAge(b));
   // After the clock was set back, `startedAtMs` may be later than the mtime.
   const startOf = ({ checkpoint, age }: Stream) =>
     Math.min(checkpoint?.startedAtMs ?? age.writtenMs, age.writtenMs || Number.POSITIVE_INFINITY);
   // An empty file that was seen at the path may have been copied since, so its creation time is no evidence either.
-  const isKnown = ({ checkpoint }: Stream) =>
+  const hasPlace = ({ checkpoint }: Stream) =>
     checkpoint?.startedAtMs !== undefined || (checkpoint?.seen === 0 && wasAtPath(checkpoint));
-  const byStart = [a, b].some(isKnown) && startOf(a) > 0 && startOf(b) > 0 ? startOf(a) - startOf(b) : 0;
+  const byStart = [a, b].some(hasPlace) && startOf(a) > 0 && startOf(b) > 0 ? startOf(a) - startOf(b) : 0;
   return byStart || compareAges(a.age, b.age);
+}
+
+/** A stream that has resumed in its copy is partly shipped, although that file was never at the path. */
+function isUnseenAndUnshipped({ checkpoint }: Stream): boolean {
+  return checkpoint === undefined || (!wasAtPath(checkpoint) && checkpoint.offset === 0);
+}
+
+/** A compressor may have given the file a new mtime since the stream got its place. */
+function earliestAge({ age, checkpoint }: Stream): Age {
+  return { ...age, writtenMs: Math.min(age.writtenMs, checkpoint?.startedAtMs ?? age.writtenMs) };
 }
 
 /** Whether its file is closed, and has nothing to ship or waits for a descriptor. */
