@@ -23,6 +23,8 @@ const FAULT_PHASE_MS = 7_000;
 const ROTATE_UNTIL_MS = FAULT_PHASE_MS - 1_000;
 const KILL_EVERY_MS = 2_000;
 const KILL_UNTIL_MS = FAULT_PHASE_MS - 500;
+/** On a slow machine, the fault phase lasts until these are done. */
+const KILLS_MIN = 2;
 /**
  * A rotated file must be idle for two seconds before its successor is read. With only short pauses, little would be in
  * flight.
@@ -165,10 +167,10 @@ async function injectFaults(parts: {
       await sleep(mode.unseenMs);
       await agent.start();
     }
-    for (const isFromReady of fromReady) {
+    for (const [count, isFromReady] of fromReady.entries()) {
       // On a busy machine, an agent may not write a checkpoint within two seconds of its start.
       if (isFromReady) await agent.ready(KILL_EVERY_MS);
-      if (!mayWait(KILL_EVERY_MS, KILL_UNTIL_MS)) return;
+      if (count >= KILLS_MIN && !mayWait(KILL_EVERY_MS, KILL_UNTIL_MS)) return;
       await sleep(KILL_EVERY_MS);
       await agent.kill();
       await agent.start();
