@@ -21,6 +21,9 @@ export interface PodOptions {
   readonly isHidden?: boolean;
 }
 
+/** The agent may spend 7 s on a volume's last scan and its archives, and a busy machine adds to that. */
+const UNMOUNT_WAIT = { timeoutMs: 30_000 };
+
 const PLUGINS = {
   disk: "empty-dir",
   memory: "empty-dir",
@@ -143,8 +146,9 @@ export class FakePod {
   async delete(): Promise<void> {
     this.exit();
     if (this.#isMounted)
-      await eventually(() =>
-        assert.equal(spawnSync("umount", [this.volume]).status, 0, `${this.name} is busy`),
+      await eventually(
+        () => assert.equal(spawnSync("umount", [this.volume]).status, 0, `${this.name} is busy`),
+        UNMOUNT_WAIT,
       );
     rmSync(join(this.#node.kubeletDir, `pods/uid-${this.name}`), { recursive: true });
     this.#node.pods.delete(this);
