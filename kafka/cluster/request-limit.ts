@@ -54,15 +54,20 @@ const NO_PARTITION = 0x7fff_ffff;
 /** One record with an empty body: no key, value or headers. */
 const EMPTY_RECORD = Buffer.of(12, 0, 0, 0, 1, 1, 0);
 
+/** On a link that keeps failing, a reset may hit a probe by chance. A size limit stops every probe. */
+const PROBES = 3;
+
 /**
- * Probes whether a request's size caused a reset: a tiny request must succeed, and one of the same size must be reset
- * again. Both go to nonexistent partitions. A wrong guess could duplicate lines, because a broker that has appended a
+ * Whether a request's size caused a reset. A wrong guess could duplicate lines, because a broker that has appended a
  * batch does not recognize its halves as duplicates.
  */
-export async function isResetForSize(
-  broker: Broker,
-  { batches, timeoutMs }: ProduceRequest,
-): Promise<boolean> {
+export async function isResetForSize(broker: Broker, request: ProduceRequest): Promise<boolean> {
+  for (let probe = 0; probe < PROBES; probe += 1) if (!(await resetsOnlyLarge(broker, request))) return false;
+  return true;
+}
+
+/** One probe: a tiny request must succeed, and one of the same size as `batches` must be reset. Both go to nonexistent partitions. */
+async function resetsOnlyLarge(broker: Broker, { batches, timeoutMs }: ProduceRequest): Promise<boolean> {
   const harmless = batches.map((batch, at) => ({ ...batch, partition: NO_PARTITION - at }));
   const header = sealBatchHeader({
     records: EMPTY_RECORD,

@@ -166,6 +166,25 @@ test("repeatedly lost responses are not mistaken for a request size limit", asyn
   assert.ok(!fixture.codes.includes("REQUEST_CUT_OFF"));
 });
 
+for (const probes of [1, 2])
+  test(`a written batch is not split and repeated if resets also hit ${probes} of the size probes`, async () => {
+    await using fixture = await SinkFixture.start();
+    const { cluster } = fixture;
+    cluster.maxMessageBytes = 1_000_000;
+    cluster.largeRequestCuts = probes;
+    let lost = 0;
+    cluster.script = () => {
+      lost += 1;
+      // The second reset starts the probes.
+      if (lost === 2) cluster.requestBytesMax = 16_000;
+      return lost <= 2 ? { lost: "answer" } : undefined;
+    };
+    await fixture.deliver(1_000);
+    await fixture.flush();
+    fixture.assertExactlyOnce();
+    assert.ok(cluster.largeRequestCuts <= 0, "the probes were cut off");
+  });
+
 test("a producer id from the old cluster is not reused, even if the new one assigns the same number", async () => {
   await using fixture = await SinkFixture.start({ clusterId: "any" });
   const { cluster, sink } = fixture;
