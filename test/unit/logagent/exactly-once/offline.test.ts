@@ -108,9 +108,13 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
   async function writeAndDelete(fixture: ExactlyOnceFixture, agent: Agent): Promise<void> {
     const behind = () => agent.supervisor.statuses[0]?.bytesBehind ?? 0;
     fixture.write();
-    const { ino, size } = statSync(fixture.path(), { bigint: true });
+    // The file may have the inode and the size of a deleted one.
+    const { ino, birthtimeNs, size } = statSync(fixture.path(), { bigint: true });
     const isSeen = (one: Checkpoint) =>
-      one.ino === ino && one.seen === Number(size) && one.presence === "present";
+      one.ino === ino &&
+      one.birthtimeNs === birthtimeNs &&
+      one.seen === Number(size) &&
+      one.presence === "present";
     await eventually(() => assert.ok([...agent.checkpoints.all()].some(isSeen) && behind() > 0));
     rmSync(fixture.path());
   }
