@@ -13,7 +13,7 @@ import {
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
+import { type Checkpoint, stableKeyOf } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../support/process.ts";
 import { unreadable } from "../../../support/unreadable.ts";
 import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
@@ -109,11 +109,10 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     const behind = () => agent.supervisor.statuses[0]?.bytesBehind ?? 0;
     fixture.write();
     // The file may have the inode and the size of a deleted one.
-    const { ino, birthtimeNs, size } = statSync(fixture.path(), { bigint: true });
+    const stats = statSync(fixture.path(), { bigint: true });
     const isSeen = (one: Checkpoint) =>
-      one.ino === ino &&
-      one.birthtimeNs === birthtimeNs &&
-      one.seen === Number(size) &&
+      stableKeyOf(one) === stableKeyOf(stats) &&
+      one.seen === Number(stats.size) &&
       one.presence === "present";
     await eventually(() => assert.ok([...agent.checkpoints.all()].some(isSeen) && behind() > 0));
     rmSync(fixture.path());
