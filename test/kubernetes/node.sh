@@ -54,7 +54,7 @@ build_base_images() {
   cp /etc/ssl/certs/ca-certificates.crt "$base/node/ca.crt" # npm trusts the host's CAs
   printf '%s\n' 'FROM debian:bookworm-slim' 'COPY . /usr/local' \
     'ENV NODE_EXTRA_CA_CERTS=/usr/local/ca.crt PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' >"$base/Dockerfile"
-  build --layers=false -f "$base/Dockerfile" -t docker.io/library/node:26-bookworm-slim "$base/node"
+  build --layers=false -f "$base/Dockerfile" -t localhost/node-base "$base/node"
 
   cp /bin/busybox "$base/busybox/bin/"
   for applet in $(busybox --list | grep -vx busybox); do ln -s busybox "$base/busybox/bin/$applet"; done
@@ -68,8 +68,10 @@ build_base_images() {
 build_images() {
   mkdir -p "$WORK" /var/lib/containers
   for folder in /run /var/lib/containers /dev/shm; do mount -t tmpfs none $folder; done
-  [ -e "$WORK/busybox.tar" ] || build_base_images
+  if [ ! -e "$WORK/busybox.tar" ] || ! "${PODMAN[@]}" image exists localhost/node-base; then build_base_images; fi
   cd "$1"
+  # An old release names an older Node. That only builds the image, which gets the Node that the release has pinned.
+  "${PODMAN[@]}" tag localhost/node-base "docker.io/library/$(sed -n 's/^FROM \(node:[^ ]*\).*/\1/p' deploy/Dockerfile)"
   local image=registry.example.com/logagent:$(version_in .)
   build --layers -f deploy/Dockerfile -t "$image" .
   [ "$1" != "$ROOT" ] || "${PODMAN[@]}" tag "$image" logagent
