@@ -17,7 +17,7 @@ import {
 import { BATCH_HEADER_BYTES, type Compression, type ProducerState } from "../records/batch-header.ts";
 import type { Broker, BrokerContext } from "./broker.ts";
 import { LinkSpeed } from "./link-speed.ts";
-import { isResetForSize, RequestLimit } from "./request-limit.ts";
+import { probeSize, RequestLimit } from "./request-limit.ts";
 
 /** Like `max.in.flight.requests.per.connection`. */
 const REQUESTS_IN_FLIGHT_MAX = 5;
@@ -214,11 +214,16 @@ export class ProduceRequests {
       !this.#broker.signal.aborted &&
       isConnectionReset(cause) &&
       this.#limit.recordReset(largest.bytes, this.#deps.clock.monotonicMs());
-    const isTooLarge = this.#isProbing && (await isResetForSize(this.#broker, this.#seal(largest)));
+    const isTooLarge = this.#isProbing && (await this.#isResetForSize(largest));
     this.#isProbing = false;
     const error = isTooLarge ? this.#lowerLimit(largest) : this.#lost(cause);
     for (const { reject } of [...requests.flatMap(({ batches }) => batches), ...this.#waiting.splice(0)])
       reject(error);
+  }
+
+  #isResetForSize(request: Request): Promise<boolean> {
+    const sealed = this.#seal(request);
+    return this.#limit.confirm(() => probeSize(this.#broker, sealed));
   }
 
   #lowerLimit({ batches: [first, second], bytes }: Request): DeliveryError {

@@ -9,6 +9,11 @@ const REQUEST_BYTES_MIN = 16 * 1024;
 const RESET_WINDOW_MS = 60_000;
 /** After this time large requests are tried again, in case the broker's limit was raised. */
 export const LIMIT_KEPT_MS = 3_600_000;
+/** On a link that keeps failing, a reset may hit a probe by chance. A size limit lets none pass. */
+const PROBE_RESETS_MIN = 3;
+
+/** What became of a probe's large request. It is inconclusive if the connection failed before that, or in another way. */
+type ProbeResult = "passed" | "reset" | "inconclusive";
 
 /** Estimates a broker's request size limit. A broker does not respond to a larger request; it closes the connection. */
 export class RequestLimit {
@@ -16,6 +21,8 @@ export class RequestLimit {
   #limit: { readonly bytes: number; readonly atMs: number } | undefined;
   /** The time of the last reset, and the largest request that has succeeded since. */
   #lastReset = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
+  /** How many probes were reset since one has passed, or since the last limit was confirmed. */
+  #probeResets = 0;
 
   /** The estimate never exceeds `configuredBytes`. */
   constructor(configuredBytes: number) {
@@ -37,10 +44,28 @@ export class RequestLimit {
   recordReset(bytes: number, nowMs: number): boolean {
     const before = this.#lastReset;
     this.#lastReset = { atMs: nowMs, passedBytes: 0 };
-    return nowMs - before.atMs < RESET_WINDOW_MS && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
+    const isRepeated = nowMs - before.atMs < RESET_WINDOW_MS;
+    if (!isRepeated) this.#probeResets = 0;
+    return isRepeated && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
   }
 
-  /** Call when a probe has confirmed that `bytes` is too large. */
+  /**
+   * Whether a request's size caused a reset. A wrong guess could duplicate lines, because a broker that has appended a batch
+   * does not recognize its halves as duplicates. After an inconclusive probe, the next call goes on counting, because a proxy may
+   * never accept enough connections in a row.
+   */
+  async confirm(probe: () => Promise<ProbeResult>): Promise<boolean> {
+    let result: ProbeResult;
+    do {
+      result = await probe();
+      if (result === "inconclusive") return false;
+      this.#probeResets += 1;
+    } while (result === "reset" && this.#probeResets < PROBE_RESETS_MIN);
+    this.#probeResets = 0;
+    return result === "reset";
+  }
+
+  /** Call when probes have confirmed that `bytes` is too large. */
   halve(bytes: number, nowMs: number): void {
     this.#limit = {
       bytes: Math.min(this.bytesMax(nowMs), Math.max(REQUEST_BYTES_MIN, bytes >>> 1)),
@@ -54,20 +79,11 @@ const NO_PARTITION = 0x7fff_ffff;
 /** One record with an empty body: no key, value or headers. */
 const EMPTY_RECORD = Buffer.of(12, 0, 0, 0, 1, 1, 0);
 
-/** On a link that keeps failing, a reset may hit a probe by chance. A size limit stops every probe. */
-const PROBES = 3;
-
-/**
- * Whether a request's size caused a reset. A wrong guess could duplicate lines, because a broker that has appended a
- * batch does not recognize its halves as duplicates.
- */
-export async function isResetForSize(broker: Broker, request: ProduceRequest): Promise<boolean> {
-  for (let probe = 0; probe < PROBES; probe += 1) if (!(await resetsOnlyLarge(broker, request))) return false;
-  return true;
-}
-
-/** One probe: a tiny request must succeed, and one of the same size as `batches` must be reset. Both go to nonexistent partitions. */
-async function resetsOnlyLarge(broker: Broker, { batches, timeoutMs }: ProduceRequest): Promise<boolean> {
+/** Sends a tiny request, and then one of the same size as `batches`. Both go to nonexistent partitions. */
+export async function probeSize(
+  broker: Broker,
+  { batches, timeoutMs }: ProduceRequest,
+): Promise<ProbeResult> {
   const harmless = batches.map((batch, at) => ({ ...batch, partition: NO_PARTITION - at }));
   const header = sealBatchHeader({
     records: EMPTY_RECORD,
@@ -84,8 +100,8 @@ async function resetsOnlyLarge(broker: Broker, { batches, timeoutMs }: ProduceRe
     await connection.request(produceApiFor(tiny), { timeoutMs, batches: tiny });
     hasTinyPassed = true;
     await connection.request(produceApiFor(harmless), { timeoutMs, batches: harmless });
-    return false;
+    return "passed";
   } catch (error) {
-    return hasTinyPassed && isConnectionReset(error);
+    return hasTinyPassed && isConnectionReset(error) ? "reset" : "inconclusive";
   }
 }

@@ -171,7 +171,7 @@ for (const probes of [1, 2])
     await using fixture = await SinkFixture.start();
     const { cluster } = fixture;
     cluster.maxMessageBytes = 1_000_000;
-    cluster.largeRequestCuts = probes;
+    cluster.largeRequestCutsLeft = probes;
     let lost = 0;
     cluster.script = () => {
       lost += 1;
@@ -182,7 +182,23 @@ for (const probes of [1, 2])
     await fixture.deliver(1_000);
     await fixture.flush();
     fixture.assertExactlyOnce();
-    assert.ok(cluster.largeRequestCuts <= 0, "the probes were cut off");
+    assert.ok(cluster.largeRequestCutsLeft <= 0, "the probes were cut off");
+  });
+
+for (const every of [3, 4])
+  test(`a request size limit is found although one connection in ${every} is refused [slow]`, async () => {
+    await using fixture = await SinkFixture.start();
+    const { cluster } = fixture;
+    cluster.maxMessageBytes = 1_000_000;
+    await fixture.deliver(1);
+    await fixture.flush();
+    cluster.requestBytesMax = 100_000;
+    let connections = 0;
+    Object.defineProperty(cluster, "isFull", { get: () => ++connections % every === 0 });
+    await fixture.deliver(1_000);
+    await fixture.flush();
+    fixture.assertExactlyOnce();
+    assert.ok(fixture.codes.includes("REQUEST_CUT_OFF"));
   });
 
 test("a producer id from the old cluster is not reused, even if the new one assigns the same number", async () => {

@@ -81,7 +81,7 @@ export class FakeCluster implements AsyncDisposable {
   /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
   /** How many more requests above `requestBytesMax` are cut off. */
-  largeRequestCuts = Number.POSITIVE_INFINITY;
+  largeRequestCutsLeft = Number.POSITIVE_INFINITY;
   /** The only supported version of each API, by key. */
   readonly versions = new Map([
     [API.produce, 9],
@@ -206,7 +206,7 @@ export class FakeCluster implements AsyncDisposable {
       received = Buffer.concat([received, chunk]);
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE(0)) {
         const end = 4 + received.readInt32BE(0);
-        if (end > this.requestBytesMax && this.largeRequestCuts-- > 0) return void socket.destroy();
+        if (end > this.requestBytesMax && this.largeRequestCutsLeft-- > 0) return void socket.destroy();
         const frame = received.subarray(4, end);
         received = received.subarray(end);
         pending += 1;
