@@ -210,10 +210,7 @@ export class ProduceRequests {
     this.#inFlight.clear();
     const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
     if (errorCode(cause) === "ETIMEDOUT") this.#link.timedOut(largest.bytes);
-    this.#isProbing =
-      !this.#broker.signal.aborted &&
-      isConnectionReset(cause) &&
-      this.#limit.recordReset(largest.bytes, this.#deps.clock.monotonicMs());
+    this.#isProbing = !this.#broker.signal.aborted && isConnectionReset(cause);
     const isTooLarge = this.#isProbing && (await this.#isResetForSize(largest));
     this.#isProbing = false;
     const error = isTooLarge ? this.#lowerLimit(largest) : this.#lost(cause);
@@ -223,7 +220,7 @@ export class ProduceRequests {
 
   #isResetForSize(request: Request): Promise<boolean> {
     const sealed = this.#seal(request);
-    return this.#limit.confirm(() => probeSize(this.#broker, sealed));
+    return this.#limit.isTooLarge(request.bytes, () => probeSize(this.#broker, sealed));
   }
 
   #lowerLimit({ batches: [first, second], bytes }: Request): DeliveryError {

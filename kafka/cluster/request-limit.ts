@@ -5,8 +5,6 @@ import type { Broker } from "./broker.ts";
 
 /** A smaller request is assumed never to exceed a broker's limit. */
 const REQUEST_BYTES_MIN = 16 * 1024;
-/** Resets that are further apart are treated as unrelated. */
-const RESET_WINDOW_MS = 60_000;
 /** After this time large requests are tried again, in case the broker's limit was raised. */
 export const LIMIT_KEPT_MS = 3_600_000;
 /** On a link that keeps failing, a reset may hit a probe by chance. A size limit lets none pass. */
@@ -19,10 +17,8 @@ type ProbeResult = "passed" | "reset" | "inconclusive";
 export class RequestLimit {
   readonly #configuredBytes: number;
   #limit: { readonly bytes: number; readonly atMs: number } | undefined;
-  /** The time of the last reset, and the largest request that has succeeded since. */
-  #lastReset = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
-  /** How many probes were reset since one has passed, or since the last limit was confirmed. */
-  #probeResets = 0;
+  /** The size of the request that was last reset. Undefined once a request or a probe of that size has passed. */
+  #suspect: { readonly bytes: number; probeResets: number } | undefined;
 
   /** The estimate never exceeds `configuredBytes`. */
   constructor(configuredBytes: number) {
@@ -36,33 +32,30 @@ export class RequestLimit {
   }
 
   passed(bytes: number): void {
-    this.#lastReset.passedBytes = Math.max(this.#lastReset.passedBytes, bytes);
+    if (this.#suspect !== undefined && bytes >= this.#suspect.bytes) this.#suspect = undefined;
     if (this.#limit !== undefined && bytes > this.#limit.bytes) this.#limit = { ...this.#limit, bytes };
   }
 
-  /** Records a reset, with the size of the largest request in flight. Returns true if that size may be the cause. */
-  recordReset(bytes: number, nowMs: number): boolean {
-    const before = this.#lastReset;
-    this.#lastReset = { atMs: nowMs, passedBytes: 0 };
-    const isRepeated = nowMs - before.atMs < RESET_WINDOW_MS;
-    if (!isRepeated) this.#probeResets = 0;
-    return isRepeated && bytes > Math.max(REQUEST_BYTES_MIN, before.passedBytes);
-  }
-
   /**
-   * Whether a request's size caused a reset. A wrong guess could duplicate lines, because a broker that has appended a batch
-   * does not recognize its halves as duplicates. After an inconclusive probe, the next call goes on counting, because a proxy may
-   * never accept enough connections in a row.
+   * Call this after a reset, with the size of the largest request in flight. Returns whether that size is the cause. A wrong guess
+   * could duplicate lines, because a broker that has appended a batch does not recognize its halves as duplicates.
+   *
+   * The first reset of a large request is only noted. After an inconclusive probe, the next call goes on counting, because a proxy
+   * may never accept enough connections in a row.
    */
-  async confirm(probe: () => Promise<ProbeResult>): Promise<boolean> {
-    let result: ProbeResult;
-    do {
-      result = await probe();
-      if (result === "inconclusive") return false;
-      this.#probeResets += 1;
-    } while (result === "reset" && this.#probeResets < PROBE_RESETS_MIN);
-    this.#probeResets = 0;
-    return result === "reset";
+  async isTooLarge(bytes: number, probe: () => Promise<ProbeResult>): Promise<boolean> {
+    if (bytes <= REQUEST_BYTES_MIN) return false;
+    const before = this.#suspect;
+    const suspect = { bytes, probeResets: before?.probeResets ?? 0 };
+    this.#suspect = suspect;
+    if (before === undefined) return false;
+    for (; suspect.probeResets < PROBE_RESETS_MIN; suspect.probeResets += 1) {
+      const result = await probe();
+      if (result === "passed") this.#suspect = undefined;
+      if (result !== "reset") return false;
+    }
+    suspect.probeResets = 0;
+    return true;
   }
 
   /** Call when probes have confirmed that `bytes` is too large. */
@@ -79,11 +72,9 @@ const NO_PARTITION = 0x7fff_ffff;
 /** One record with an empty body: no key, value or headers. */
 const EMPTY_RECORD = Buffer.of(12, 0, 0, 0, 1, 1, 0);
 
-/** Sends a tiny request, and then one of the same size as `batches`. Both go to nonexistent partitions. */
-export async function probeSize(
-  broker: Broker,
-  { batches, timeoutMs }: ProduceRequest,
-): Promise<ProbeResult> {
+/** Sends a tiny request, and then one of the same size as `request`. Both go to nonexistent partitions. */
+export async function probeSize(broker: Broker, request: ProduceRequest): Promise<ProbeResult> {
+  const { batches, timeoutMs, transaction } = request;
   const harmless = batches.map((batch, at) => ({ ...batch, partition: NO_PARTITION - at }));
   const header = sealBatchHeader({
     records: EMPTY_RECORD,
@@ -99,7 +90,7 @@ export async function probeSize(
     const connection = await broker.connection();
     await connection.request(produceApiFor(tiny), { timeoutMs, batches: tiny });
     hasTinyPassed = true;
-    await connection.request(produceApiFor(harmless), { timeoutMs, batches: harmless });
+    await connection.request(produceApiFor(harmless, transaction), { ...request, batches: harmless });
     return "passed";
   } catch (error) {
     return hasTinyPassed && isConnectionReset(error) ? "reset" : "inconclusive";

@@ -38,12 +38,13 @@ test("FrameReader returns the same frames wherever the bytes are split, and dete
 });
 
 suite("RequestLimit", () => {
-  test("suspects the request size from the second reset, and lets a limit expire", () => {
+  const reset = async () => "reset" as const;
+
+  test("suspects the request size from the second reset, and lets a limit expire", async () => {
     const limit = new RequestLimit(1_000_000);
-    assert.deepEqual(
-      [800_000, 800_000, 400_000].map((bytes) => limit.recordReset(bytes, 0)),
-      [false, true, true],
-    );
+    assert.equal(await limit.isTooLarge(800_000, reset), false);
+    assert.equal(await limit.isTooLarge(800_000, reset), true);
+    assert.equal(await limit.isTooLarge(400_000, reset), true);
     limit.halve(400_000, 0);
     assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, 1_000_000]);
   });
@@ -55,10 +56,10 @@ suite("RequestLimit", () => {
     assert.equal(limit.bytesMax(1), 100_000);
   });
 
-  test("does not blame a size that succeeds between the resets", () => {
+  test("does not blame a size that succeeds between the resets", async () => {
     const limit = new RequestLimit(1_000_000);
     for (let cut = 0; cut < 10; cut++) {
-      assert.equal(limit.recordReset(800_000, cut), false);
+      assert.equal(await limit.isTooLarge(800_000, reset), false);
       limit.passed(800_000);
     }
   });

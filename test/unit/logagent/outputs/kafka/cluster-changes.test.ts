@@ -2,9 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { type Clock, systemClock } from "../../../../../base/async/clock.ts";
 import { systemRandom } from "../../../../../base/random.ts";
+import { Cluster } from "../../../../../kafka/cluster/cluster.ts";
+import { ClusterPin } from "../../../../../kafka/cluster/cluster-pin.ts";
+import { Dialer } from "../../../../../kafka/connection/dial.ts";
 import { CODES } from "../../../../../kafka/error-codes.ts";
 import { PRODUCE } from "../../../../../kafka/protocol/produce.ts";
+import { type ProducerState, sealBatchHeader } from "../../../../../kafka/records/batch-header.ts";
 import { MemoryBudget } from "../../../../../logagent/outputs/batching/memory-budget.ts";
 import { IN_FLIGHT_MAX } from "../../../../../logagent/outputs/batching/retry-window.ts";
 import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
@@ -17,6 +22,13 @@ import { FakeCluster } from "./fake-cluster.ts";
 import { fileFor, SinkFixture, within } from "./sink-fixture.ts";
 
 const soon = () => ({ signal: within(20_000) });
+
+const SPEEDUP = 30;
+const fastClock: Clock = {
+  ...systemClock,
+  monotonicMs: () => performance.now() * SPEEDUP,
+  sleep: (ms, options) => systemClock.sleep(ms / SPEEDUP, options),
+};
 
 suite("a cluster with a different id", () => {
   test("gets no lines until the pin file is removed, and then a new producer id is used", async () => {
@@ -200,6 +212,72 @@ for (const every of [3, 4])
     fixture.assertExactlyOnce();
     assert.ok(fixture.codes.includes("REQUEST_CUT_OFF"));
   });
+
+test("probes that were reset before a large request passed do not count for a later one [slow]", async () => {
+  await using fixture = await SinkFixture.start();
+  const { cluster } = fixture;
+  cluster.maxMessageBytes = 1_000_000;
+  await fixture.deliver(1);
+  await fixture.flush();
+  // Two requests and two probes are reset. The third probe can't connect.
+  cluster.requestBytesMax = 16_000;
+  cluster.largeRequestCutsLeft = 4;
+  let refused = 0;
+  Object.defineProperty(cluster, "isFull", {
+    get: () => cluster.largeRequestCutsLeft === 0 && refused++ === 0,
+  });
+  await fixture.deliver(1_000);
+  await fixture.flush();
+  // A larger batch is written, and its response is lost. Then two more large requests are reset.
+  cluster.script = () => {
+    cluster.script = () => undefined;
+    cluster.largeRequestCutsLeft = 2;
+    return { lost: "answer" };
+  };
+  await fixture.deliver(1_100);
+  await fixture.flush();
+  fixture.assertExactlyOnce();
+});
+
+test("a request size limit is found although every third connection times out after a minute [slow]", async () => {
+  await using fixture = await SinkFixture.start({ requestTimeoutMs: 60_000 }, { deps: { clock: fastClock } });
+  const { cluster } = fixture;
+  cluster.maxMessageBytes = 1_000_000;
+  await fixture.deliver(1);
+  await fixture.flush();
+  cluster.requestBytesMax = 100_000;
+  let connections = 0;
+  Object.defineProperty(cluster, "isSilent", { get: () => ++connections % 3 === 0 });
+  await fixture.deliver(1_000);
+  await fixture.sink.flush({ signal: within(120_000) });
+  fixture.assertExactlyOnce();
+});
+
+test("a request size limit is found if only the transactional ID takes a request past it", async (t) => {
+  await using fake = await FakeCluster.start();
+  fake.createTopic("t");
+  fake.requestBytesMax = 30_500;
+  const deps = testDeps();
+  const options = sinkOptions({ brokers: fake.brokers });
+  const pin = new ClusterPin(options, { logger: deps.logger, onReplaced: () => undefined });
+  const cluster = new Cluster(fake.brokers, { deps, dialer: new Dialer(options, deps), pin });
+  t.after(() => cluster.close(new Error("the test has ended")));
+  await cluster.metadata("t");
+  // One record with a value of 30,000 bytes: its length, attributes, deltas, key and value length, and then no headers.
+  const records = Buffer.concat([Buffer.from("f0d40300000001e0d403", "hex"), Buffer.alloc(30_001)]);
+  const fields = { records, count: 1, compression: "none", baseTimestampMs: 1, maxTimestampMs: 1 } as const;
+  const batch = {
+    compression: fields.compression,
+    recordsBytes: records.length,
+    isSplittable: true,
+    seal: (producer: ProducerState) => [sealBatchHeader({ ...fields, producer }), records] as const,
+  };
+  const transaction = { id: "x".repeat(600), isVersion2: false };
+  const producer = { producerId: 1n, epoch: 0, baseSequence: 0, transaction };
+  const produce = () => cluster.produce({ topic: "t", partition: 0 }, batch, producer);
+  await assert.rejects(produce(), { code: "ECONNRESET" });
+  await assert.rejects(produce(), { code: "REQUEST_CUT_OFF" });
+});
 
 test("a producer id from the old cluster is not reused, even if the new one assigns the same number", async () => {
   await using fixture = await SinkFixture.start({ clusterId: "any" });

@@ -78,6 +78,8 @@ export class FakeCluster implements AsyncDisposable {
   readonly offline = new Set<number>();
   /** New connections are closed at once, as at `max.connections.per.ip`. */
   isFull = false;
+  /** New connections get no response. */
+  isSilent = false;
   /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
   /** How many more requests above `requestBytesMax` are cut off. */
@@ -199,6 +201,7 @@ export class FakeCluster implements AsyncDisposable {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
     socket.on("error", () => undefined);
+    if (this.isSilent) return void socket.resume();
     let received = Buffer.alloc(0);
     let last: Promise<void> = Promise.resolve();
     let pending = 0;
