@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { IN_FULL_MS } from "../../../logagent/inputs/file/task/quiet-files.ts";
 import { FILLED_BYTES } from "../../../logagent/inputs/file/task/series.ts";
-import type { Operation } from "./scenario.ts";
+import type { Operation, Scenario } from "./scenario.ts";
 import { ackAll, assertHolds, copytruncate, poll, stop } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
@@ -75,4 +75,60 @@ test("a copy that is made during the log's first scan still precedes the log's n
         glob: "*.log*",
         ops: [poll, append, { op: "wait", ms: 25 }, { ...poll, afterCalls, during: [copytruncate, append] }],
       });
+});
+
+suite("the files of a numbered log arrive in order", () => {
+  const appendTo = (log: string) => ({ op: "append", log }) as const;
+
+  async function assertInOrder(scenario: Scenario, lines: number): Promise<void> {
+    for (const mode of [{}, { inotify: { isFlat: true } }]) {
+      const { violation, transcript } = await simulate({ ...mode, ...scenario });
+      assert.equal(violation, undefined);
+      const sent = transcript.filter((line) => line.includes("sent ")).join("\n");
+      const expected = Array.from({ length: lines }, (_, at) => `${at + 1}`);
+      assert.deepEqual([...new Set(sent.match(/(?<=line )\d+/g))], expected, JSON.stringify(scenario));
+    }
+  }
+
+  // `app.1.log` may also be a copy of `app.0.log`, so the scan leaves that file to the next one.
+  for (const [first, second] of [
+    ["app.0.log", "app.1.log"],
+    ["app_r00000.log", "app_r00001.log"],
+  ] as const) {
+    test(`if the writer moves on from ${first} while no agent runs`, () =>
+      assertInOrder(
+        { ops: [appendTo(first), poll, ackAll, { op: "crash" }, appendTo(first), appendTo(second)] },
+        3,
+      ));
+
+    test(`if the writer moves on from ${first} during a scan`, async () => {
+      for (let afterCalls = 0; afterCalls < 30; afterCalls += 1) {
+        const during = [appendTo(first), appendTo(second)];
+        await assertInOrder(
+          {
+            ops: [
+              { op: "create", log: first },
+              { ...poll, afterCalls, during },
+            ],
+          },
+          2,
+        );
+      }
+    });
+  }
+
+  test("if the agent notices a file's last write only after a long stall", async () => {
+    for (let afterCalls = 0; afterCalls < 50; afterCalls += 1)
+      await assertInOrder(
+        {
+          flushIntervalMs: 1_000,
+          ops: [
+            ...[appendTo("app3.log"), poll, appendTo("app4.log"), appendTo("app5.log")],
+            { ...poll, afterCalls, during: [appendTo("app5.log"), appendTo("app6.log")] },
+            ...[appendTo("app7.log"), { op: "poll", ms: 150 } as const, { op: "poll", ms: 11_000 } as const],
+          ],
+        },
+        6,
+      );
+  });
 });

@@ -113,7 +113,6 @@ export class Scanner {
     } finally {
       deps.checkpoints.writeNewIds();
     }
-    streams.series.link();
 
     const { racedPaths } = findings;
     if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
@@ -131,6 +130,8 @@ export class Scanner {
     );
     for (const [path, scans] of this.#racedScans) if (scans > RACED_SCANS_MAX) this.#stopWaiting(path);
     if (racedPaths.size > 0) timing.nextSearchMs = 0;
+    streams.series.setPostponed(this.stalePaths);
+    streams.series.link();
     if (!scanPlan.hasSearched) return;
     reportAmbiguous(findings, streams);
     applySearched(findings, atMs, streams);

@@ -7,6 +7,8 @@ import { IDLE_MS } from "../stream/idle-rule.ts";
 
 /** A file that is still written this long after the next one began to wait belongs to another writer. */
 const SERIES_OVERLAP_MS = 10_000;
+/** A file waits this long for an earlier one that a scan has found but not opened. */
+const POSTPONED_WAIT_MS = 10_000;
 
 /** Far more than a worker logs when it starts, and less than the usual sizes for rotation. */
 export const FILLED_BYTES = 512 * 1024;
@@ -65,7 +67,10 @@ interface Member extends Omit<SeriesName, "series"> {
 export class Series {
   readonly #members = new Map<OpenFile, Member>();
   readonly #byKey = new Map<string, Set<Member>>();
+  /** The files that are not linked yet. */
   readonly #opened = new Set<Member>();
+  /** By series: the earliest path that the last scan has left to the next one. */
+  readonly #postponed = new Map<string, SeriesName>();
 
   add(file: OpenFile, topic: string): void {
     const { series, ...name } = parseSeriesName(file.stream.logPath);
@@ -76,11 +81,28 @@ export class Series {
     this.#opened.add(member);
   }
 
-  /** Links the files that a scan has opened to their predecessors. */
+  /** Call this after each scan, with the paths whose files it may not have opened because they changed meanwhile. */
+  setPostponed(paths: readonly string[]): void {
+    this.#postponed.clear();
+    for (const name of paths.map(parseSeriesName)) {
+      const earliest = this.#postponed.get(name.series);
+      if (earliest === undefined || precedes(name, earliest)) this.#postponed.set(name.series, name);
+    }
+  }
+
+  /** Links the files that a scan has opened to their predecessors. Those that follow a postponed path are left to a later call. */
   link(): void {
     if (this.#opened.size === 0) return;
-    for (const key of new Set(this.#opened.values().map(({ key }) => key))) {
-      const members = [...(this.#byKey.get(key) ?? [])].filter(({ file }) => this.#isNewestAtPath(file));
+    const keys = new Set<string>();
+    for (const member of this.#opened) {
+      if (member.isWaiting && this.#followsPostponed(member)) continue;
+      this.#opened.delete(member);
+      keys.add(member.key);
+    }
+    for (const key of keys) {
+      const members = [...(this.#byKey.get(key) ?? [])].filter(
+        (member) => !this.#opened.has(member) && this.#isNewestAtPath(member.file),
+      );
       members.sort((a, b) =>
         compareInSeries({ date: a.date, age: a.file.stream.age }, { date: b.date, age: b.file.stream.age }),
       );
@@ -95,7 +117,6 @@ export class Series {
       }
       if (members[0] !== undefined) breakCycle(members[0]);
     }
-    this.#opened.clear();
   }
 
   /** Call this when a file starts a new stream. */
@@ -120,10 +141,8 @@ export class Series {
     if (member?.isWaiting !== true) return true;
     const before = member.before?.file;
     member.waitingSinceMs ??= nowMs;
-    const mayEnd =
-      before?.failedReads === 0 &&
-      this.#members.has(before) &&
-      before.grownAtMs - member.waitingSinceMs < SERIES_OVERLAP_MS;
+    if (this.#opened.has(member) && nowMs - member.waitingSinceMs < POSTPONED_WAIT_MS) return false;
+    const mayEnd = before?.failedReads === 0 && this.#members.has(before) && !overlaps(before, member);
     // A number may also tell apart the logs of workers, which are written at the same time.
     member.isWaiting =
       mayEnd && this.#isNewestAtPath(file) && (member.date !== undefined || hasEndedBefore(before, member));
@@ -189,6 +208,13 @@ export class Series {
     return wasFilled(file) && (wasFilled(before?.file) || wasFilled(next.file));
   }
 
+  #followsPostponed({ file }: Member): boolean {
+    if (this.#postponed.size === 0) return false;
+    const name = parseSeriesName(file.stream.logPath);
+    const earliest = this.#postponed.get(name.series);
+    return earliest !== undefined && precedes(earliest, name);
+  }
+
   #nextOf(file: OpenFile): Member | undefined {
     const next = this.#members.get(file)?.next;
     return next?.before?.file === file ? next : undefined;
@@ -242,6 +268,17 @@ function mayBeOfWorker({ namesPeriod, file }: Member, next: Member): boolean {
   if (namesPeriod || isRestartOf(file, next.file)) return false;
   if (APPENDED_NUMBER.test(file.stream.logPath)) return false;
   return next.file.mtimeMs - file.mtimeMs < IDLE_MS;
+}
+
+/** Orders two paths of a series by their names alone. */
+function precedes(a: SeriesName, b: SeriesName): boolean {
+  return a.date === b.date ? a.number < b.number : compareSuffixes(a.date ?? "", b.date ?? "") < 0;
+}
+
+/** Whether both files are being written. After a stall, a poll may notice a write that is older than the next file. */
+function overlaps({ grownAtMs, mtimeMs }: OpenFile, { file, waitingSinceMs = grownAtMs }: Member): boolean {
+  const isWrittenSinceCreation = mtimeMs > file.stream.age.createdMs + KERNEL_TICK_MS;
+  return isWrittenSinceCreation && grownAtMs - waitingSinceMs >= SERIES_OVERLAP_MS;
 }
 
 function areConsecutive(before: Member, { date, hasWeekday, number }: Member): boolean {
