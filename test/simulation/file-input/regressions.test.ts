@@ -1590,6 +1590,20 @@ for (const rotation of [rotate, copytruncate])
     assert.deepEqual(sent.match(/(?<=line )\d+/g), ["1", "2", "3", "4", "5", "6"]);
   });
 
+test("a copy that reuses the inode number of a deleted archive is shipped, without creation times", async () => {
+  const wait = { op: "wait", ms: 1_000 } as const;
+  const { violation, losses } = await simulate({
+    hasBirthTimes: false,
+    ops: [
+      ...[...shipped, stop, append, wait, copytruncate, wait, { op: "compress" } as const],
+      // The log stays empty, so that only the copy shows its next line. Another file takes the first copy's inode number.
+      ...[{ op: "append to foreign" } as const, start, poll, poll, ackAll, poll, poll],
+      ...[{ op: "delete archives" } as const, wait, append, wait, copytruncate],
+    ],
+  });
+  assert.deepEqual({ violation, losses }, { violation: undefined, losses: 0 });
+});
+
 test("a known file's archive does not hide the next file, whose late write has moved its mtime", async () => {
   const wait = { op: "wait", ms: 1_000 } as const;
   const renameTo = (to: string) => [append, wait, { op: "rename", to }] as const;

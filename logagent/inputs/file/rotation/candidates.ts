@@ -230,8 +230,10 @@ export class CandidateSearch {
     const isOfFile = (checkpoint: Checkpoint) =>
       !isUnreadCompressed(checkpoint) &&
       (!mayBeReused || checkpoint.isCompressed === true || checkpoint.path === path);
+    // Without creation times, a plain file may have the inode number of a deleted archive.
+    const mayBeArchive = identity.birthtimeNs !== 0n || isCompressedName(path) || mayHideCompression(path);
     return (
-      this.byArchive.has(stableKeyOf(identity)) ||
+      (mayBeArchive && this.byArchive.has(stableKeyOf(identity))) ||
       this.#explained.has(fileKeyOf(identity)) ||
       this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
     );
