@@ -117,6 +117,13 @@ suite("the files of a numbered log arrive in order", () => {
     });
   }
 
+  for (const names of [
+    ["app-9.log", "app-10.log", "app-11.log"],
+    ["app-2027-01-09.log", "app-2027-01-09.log.1", "app-2027-01-09.log.2"],
+  ])
+    test(`if ${names.join(", ")} are written in one kernel tick`, () =>
+      assertInOrder({ glob: "app*", pauseMs: 0, ops: names.map(appendTo) }, names.length));
+
   test("if the agent notices a file's last write only after a long stall", async () => {
     for (let afterCalls = 0; afterCalls < 50; afterCalls += 1)
       await assertInOrder(

@@ -39,12 +39,14 @@ interface SeriesName {
   readonly series: string;
   /** The sortable part of its dates, which may be blank. Undefined if the path has no date. */
   readonly date: string | undefined;
-  /** The last number in its name, or 0 if there is none. */
+  /** The last number in its name, or 0 if there is none. After a date, only a counter at the end of the name counts. */
   readonly number: number;
   readonly hasWeekday: boolean;
   /** Whether the date begins a period. `rotatelogs` uses whole minutes, and any other Unix time may be when a worker started. */
   readonly namesPeriod: boolean;
 }
+
+type Position = Pick<SeriesName, "date" | "number">;
 
 interface Member extends Omit<SeriesName, "series"> {
   readonly file: OpenFile;
@@ -86,7 +88,7 @@ export class Series {
     this.#postponed.clear();
     for (const name of paths.map(parseSeriesName)) {
       const earliest = this.#postponed.get(name.series);
-      if (earliest === undefined || precedes(name, earliest)) this.#postponed.set(name.series, name);
+      if (earliest === undefined || compareNames(name, earliest) < 0) this.#postponed.set(name.series, name);
     }
   }
 
@@ -103,9 +105,7 @@ export class Series {
       const members = [...(this.#byKey.get(key) ?? [])].filter(
         (member) => !this.#opened.has(member) && this.#isNewestAtPath(member.file),
       );
-      members.sort((a, b) =>
-        compareInSeries({ date: a.date, age: a.file.stream.age }, { date: b.date, age: b.file.stream.age }),
-      );
+      members.sort((a, b) => compareInSeries(a, a.file.stream.age, b, b.file.stream.age));
       for (const [at, member] of members.entries()) {
         member.key = key;
         const before = members.at(at - 1);
@@ -212,7 +212,7 @@ export class Series {
     if (this.#postponed.size === 0) return false;
     const name = parseSeriesName(file.stream.logPath);
     const earliest = this.#postponed.get(name.series);
-    return earliest !== undefined && precedes(earliest, name);
+    return earliest !== undefined && compareNames(earliest, name) < 0;
   }
 
   #nextOf(file: OpenFile): Member | undefined {
@@ -241,7 +241,7 @@ export function predecessorsInSeries(
     .filter(({ date }) => date !== undefined);
   const pairs = [...Map.groupBy(dated, ({ series }) => series).values()].flatMap((members) =>
     members
-      .sort(compareInSeries)
+      .sort((a, b) => compareInSeries(a, a.age, b, b.age))
       .slice(1)
       .map(({ path }, at) => [path, members[at]?.path ?? ""] as const),
   );
@@ -249,13 +249,16 @@ export function predecessorsInSeries(
 }
 
 /** The date in the name outranks the file times. Creation times outrank mtimes, because a cycle rewrites its first file last. */
-function compareInSeries<T extends Pick<SeriesName, "date"> & { readonly age: Age }>(a: T, b: T): number {
-  const byDate = a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "");
-  return (
-    byDate ||
-    (a.age.createdMs && b.age.createdMs && a.age.createdMs - b.age.createdMs) ||
-    compareAges(a.age, b.age)
-  );
+function compareInSeries(a: Position, ageOfA: Age, b: Position, ageOfB: Age): number {
+  const isSameAge = ageOfA.createdMs === ageOfB.createdMs && ageOfA.writtenMs === ageOfB.writtenMs;
+  const byName = a.date !== b.date || isSameAge ? compareNames(a, b) : 0;
+  const byCreation = ageOfA.createdMs && ageOfB.createdMs && ageOfA.createdMs - ageOfB.createdMs;
+  return byName || byCreation || compareAges(ageOfA, ageOfB);
+}
+
+/** Unlike the counters of rotated files, the numbers of a series ascend. */
+function compareNames(a: Position, b: Position): number {
+  return a.date === b.date ? a.number - b.number : compareSuffixes(a.date ?? "", b.date ?? "");
 }
 
 /** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */
@@ -268,11 +271,6 @@ function mayBeOfWorker({ namesPeriod, file }: Member, next: Member): boolean {
   if (namesPeriod || isRestartOf(file, next.file)) return false;
   if (APPENDED_NUMBER.test(file.stream.logPath)) return false;
   return next.file.mtimeMs - file.mtimeMs < IDLE_MS;
-}
-
-/** Orders two paths of a series by their names alone. */
-function precedes(a: SeriesName, b: SeriesName): boolean {
-  return a.date === b.date ? a.number < b.number : compareSuffixes(a.date ?? "", b.date ?? "") < 0;
 }
 
 /** Whether both files are being written. After a stall, a poll may notice a write that is older than the next file. */
@@ -323,12 +321,13 @@ function parseSeriesName(path: string): SeriesName {
   const hasWeekday = WEEKDAY.test(name);
   const undated = name.replace(hasWeekday ? WEEKDAY : COUNTER, hasWeekday ? "*" : "");
   const stem = inName === undefined ? undated : name.replace(inName, "*").replace(APPENDED_NUMBER, "");
+  const counted = inName === undefined ? name : (APPENDED_NUMBER.exec(name.replace(inName, "*"))?.[0] ?? "");
   // Numbered files are a series within their directory, because the next directory may begin with the same numbers.
   const inFolder = inName !== undefined || stem === name ? FOLDER_DATE.exec(folder)?.[0] : undefined;
   return {
     series: `${inFolder === undefined ? folder : folder.replace(FOLDER_DATE, "*")}/${stem}`,
     date: (inName ?? inFolder) && `${inFolder ?? ""} ${sortable ?? ""}`,
-    number: Number(COUNTER.exec(name)?.[1] ?? 0),
+    number: Number(COUNTER.exec(counted)?.[1] ?? 0),
     hasWeekday,
     namesPeriod: (inName ?? inFolder) !== undefined && Number(unixTime ?? 0) % 60 === 0,
   };
