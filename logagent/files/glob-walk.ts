@@ -100,9 +100,11 @@ export function possibleLinks({ firstLink, paths, seenFiles }: FoundFiles): read
 
 /** The paths that a `rotated` glob matches, and their directories. */
 export interface DeclaredMatches {
-  readonly paths: readonly string[];
+  readonly paths: ReadonlySet<string>;
   readonly folders: ReadonlySet<string>;
 }
+
+const NO_MATCHES: DeclaredMatches = { paths: new Set(), folders: new Set() };
 
 /** Returns a function that expands a `rotated` glob for the log at `logPath`. It walks each pattern once. */
 export function rotatedMatcher(
@@ -110,12 +112,10 @@ export function rotatedMatcher(
 ): (rotated: string | undefined, logPath: string) => Promise<DeclaredMatches> {
   const expand = memoize(async (pattern: string) => {
     const { paths } = await findFiles(compileGlob(pattern), options);
-    return { paths, folders: new Set(paths.map(dirname)) };
+    return { paths: new Set(paths), folders: new Set(paths.map(dirname)) };
   });
   return async (rotated, logPath) =>
-    rotated === undefined
-      ? { paths: [], folders: new Set() }
-      : await expand(resolve(escapeGlob(dirname(logPath)), rotated));
+    rotated === undefined ? NO_MATCHES : await expand(resolve(escapeGlob(dirname(logPath)), rotated));
 }
 
 /** The result of a stat on a path that a pattern matches. */

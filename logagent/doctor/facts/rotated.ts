@@ -46,7 +46,9 @@ export async function refusedRotatedFiles(
     if (size > checkpoint.offset) needed.set(location.path, "unshipped");
   }
   const declared = new Map(
-    [...foundAtMsByMatches].flatMap(([{ paths }, sinceMs]) => paths.map((path) => [path, sinceMs] as const)),
+    [...foundAtMsByMatches].flatMap(([{ paths }, sinceMs]) =>
+      Array.from(paths, (path) => [path, sinceMs] as const),
+    ),
   );
   for (const [path, sinceMs] of [...declared, ...(await namedAfterLogs(checkpoints, folders))]) {
     if (slice.isOver) await slice.yieldTurn({ signal });

@@ -1,13 +1,17 @@
-import { basename, dirname, isAbsolute, join, parse, resolve } from "node:path";
+import { basename, dirname, join, parse, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   isNamedAfter,
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
-import { rotatedMatcher } from "../../../files/glob-walk.ts";
+import { type DeclaredMatches, rotatedMatcher } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
 import type { SourceContext } from "../task/context.ts";
+
+/** Log paths by their {@link stemOf}. A directory of jobs has thousands, so no file is compared with each. */
+type LogsByStem = ReadonlyMap<string, readonly string[]>;
 
 /**
  * The files that an entry's `rotated` glob matches, during one search. The glob may also match another log's files, and
@@ -18,6 +22,14 @@ export class DeclaredFiles {
   readonly #match: ReturnType<typeof rotatedMatcher>;
   /** The file names of all logs that the agent knows. */
   #logNames: ReadonlySet<string> | undefined;
+  /** This entry's logs, by the glob that `rotated` is for them. */
+  #ownLogs: ReadonlyMap<string, LogsByStem> | undefined;
+  readonly #logsOfOther = memoize((entry: string) => Map.groupBy([entry, ...this.#logsOf(entry)], stemOf));
+  readonly #filesByStem = memoize(({ paths }: DeclaredMatches) => {
+    const files = new Map<string, string[]>();
+    for (const path of paths) for (const stem of stemsIn(path)) files.getOrInsert(stem, []).push(path);
+    return files;
+  });
 
   constructor(context: SourceContext, options: Abortable) {
     this.#context = context;
@@ -25,8 +37,17 @@ export class DeclaredFiles {
   }
 
   /** All paths that the glob matches for a log. */
-  async matches(logPath: string): Promise<readonly string[]> {
-    return (await this.#match(this.#context.entry.rotated, logPath)).paths;
+  matches(logPath: string): Promise<DeclaredMatches> {
+    return this.#match(this.#context.entry.rotated, logPath);
+  }
+
+  /** The matched files that are certainly the log's. */
+  async filesOf(logPath: string): Promise<readonly string[]> {
+    const matches = await this.matches(logPath);
+    const paths = this.#hasFixedName(logPath)
+      ? matches.paths
+      : (this.#filesByStem(matches).get(stemOf(logPath)) ?? []);
+    return [...paths].filter((path) => this.ownerOf(path, logPath) === "own");
   }
 
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
@@ -38,12 +59,21 @@ export class DeclaredFiles {
       return !hasSuffix && isNamedAfter(path, { log: logPath }) ? "shared" : "other";
     }
     const rivals = this.#rivals(path, logPath);
-    // A wildcard in the entry's file name may also match logs that the agent has not seen yet.
-    if (rivals.length === 0 && basename(this.#context.entry.path) === basename(logPath)) return "own";
-    const matchLength = (log: string) => (hasStem(path, log) ? parse(log).name.length : 0);
-    const bestOfRivals = rivals.reduce((best, log) => Math.max(best, matchLength(log)), 0);
-    if (matchLength(logPath) === bestOfRivals) return "shared";
-    return matchLength(logPath) > bestOfRivals ? "own" : "other";
+    const isRival = (log: string) => log !== logPath && log !== path;
+    const hasRival = (logs: LogsByStem) => logs.values().some((alike) => alike.some(isRival));
+    if (this.#hasFixedName(logPath) && !rivals.some(hasRival)) return "own";
+    const ofRivals = [...stemsIn(path)].filter((stem) =>
+      rivals.some((logs) => logs.get(stem)?.some(isRival)),
+    );
+    const bestOfRivals = Math.max(0, ...ofRivals.map(({ length }) => length));
+    const matchLength = hasStem(path, logPath) ? stemOf(logPath).length : 0;
+    if (matchLength === bestOfRivals) return "shared";
+    return matchLength > bestOfRivals ? "own" : "other";
+  }
+
+  /** A wildcard in the entry's file name may also match logs that the agent has not seen yet. */
+  #hasFixedName(logPath: string): boolean {
+    return basename(this.#context.entry.path) === basename(logPath);
   }
 
   /** `pay.log.1` belongs to `pay.log`, whichever glob matches it. */
@@ -62,21 +92,43 @@ export class DeclaredFiles {
     return names.some((name) => logNames.has(name)) || siblings.some(isLog);
   }
 
-  /** The other logs whose `rotated` globs match the file. */
-  #rivals(path: string, logPath: string): readonly string[] {
+  /** The logs whose `rotated` globs match the file, for each entry. They may include the log itself. */
+  #rivals(path: string, logPath: string): readonly LogsByStem[] {
     const { entry, deps } = this.#context;
     const { rotated = "" } = entry;
-    const logsOf = (entryPath: string) => [...deps.checkpoints.ofEntry(entryPath)].map((one) => one.path);
-    const sharesGlob = (log: string) =>
-      isAbsolute(rotated) || resolve(dirname(log), rotated) === resolve(dirname(logPath), rotated);
-    const own = entry.path === logPath ? [] : logsOf(entry.path).filter(sharesGlob);
+    const globOf = (log: string) => resolve(dirname(log), rotated);
+    this.#ownLogs ??= new Map(
+      Map.groupBy(this.#logsOf(entry.path), globOf)
+        .entries()
+        .map(([glob, logs]) => [glob, Map.groupBy(logs, stemOf)]),
+    );
+    const own = entry.path === logPath ? undefined : this.#ownLogs.get(globOf(logPath));
     const others = deps.owners.rotatingTo(path).filter((other) => other !== entry.path);
-    return [...own, ...others, ...others.flatMap(logsOf)].filter((log) => log !== logPath && log !== path);
+    return others.map((other): LogsByStem => this.#logsOfOther(other)).concat(own ?? []);
+  }
+
+  #logsOf(entry: string): ReadonlySet<string> {
+    return new Set(Array.from(this.#context.deps.checkpoints.ofEntry(entry), ({ path }) => path));
   }
 }
 
 /** Whether a file's name contains the log's name, without its extension, as whole words. */
 export function hasStem(path: string, logPath: string): boolean {
-  const words = (name: string) => ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
-  return words(basename(path)).includes(words(parse(logPath).name));
+  return wordsOf(basename(path)).includes(stemOf(logPath));
+}
+
+function stemOf(logPath: string): string {
+  return wordsOf(parse(logPath).name);
+}
+
+/** Each run of whole words in a file's name. A log's stem is among them if {@link hasStem} holds. */
+function stemsIn(path: string): ReadonlySet<string> {
+  const words = wordsOf(basename(path));
+  const spaces = Array.from(words.matchAll(/ /g), ({ index }) => index);
+  return new Set(spaces.flatMap((from, at) => spaces.slice(at + 1).map((to) => words.slice(from, to + 1))));
+}
+
+/** Puts a space around each word. */
+function wordsOf(name: string): string {
+  return ` ${name.replace(/[^\p{L}\p{N}]+/gu, " ")} `;
 }

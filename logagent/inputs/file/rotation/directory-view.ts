@@ -75,7 +75,7 @@ export class DirectoryView {
   /** The directories that may have rotated files of a path. */
   async foldersFor(path: string, checkpoints: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const folders = foldersToSearch(dirname(path), await this.list(dirname(path)), checkpoints);
-    return new Set([...folders, ...(await this.declared.matches(path)).map(dirname)]);
+    return new Set([...folders, ...(await this.declared.matches(path)).folders]);
   }
 
   /** Whether all those directories are deleted, as a container's are. Nothing can then be found for the path. */
@@ -109,7 +109,7 @@ export class DirectoryView {
     { path, checkpoints, active }: PathFacts,
     otherNames: readonly string[],
   ): Promise<readonly NameMatch[]> {
-    const found = (await this.declared.matches(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
+    const found = (await this.declared.filesOf(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
     for (const log of [path, ...otherNames])
       found.push(...(await this.#withKeys(log, keysOfLog(log), checkpoints)));
     const target = this.#context.deps.scans.mounts.linkTarget(path);
@@ -152,7 +152,7 @@ export class DirectoryView {
   }
 
   #asDeclared(path: string, logPath: string): NameMatch | undefined {
-    const stats = this.declared.ownerOf(path, logPath) === "own" ? statOf(path) : undefined;
+    const stats = statOf(path);
     if (stats?.isFile() !== true) return undefined;
     const name = {
       original: basename(logPath),

@@ -443,7 +443,7 @@ export class MissedFiles {
     const { view, context } = this.#search;
     const { path, checkpoints, target } = history;
     const folders = new Set([...(await view.foldersFor(path, checkpoints)), dirname(target ?? path)]);
-    const declared = new Set(await view.declared.matches(path));
+    const declared = (await view.declared.matches(path)).paths;
     const mayBeOfLog = (file: NamedFile) =>
       declared.has(file.path)
         ? view.declared.ownerOf(file.path, path) !== "other"

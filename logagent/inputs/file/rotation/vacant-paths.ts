@@ -64,7 +64,7 @@ export async function findVacantPaths(
   // Thousands of entries without wildcards may share a directory, so each looks up only its own name.
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
   for (const path of literals.values().flatMap((paths) => paths))
-    if ((await view.declared.matches(path)).length > 0) vacant.add(path);
+    if ((await view.declared.matches(path)).paths.size > 0) vacant.add(path);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (!hasChangedSince(logFolder, searchedAtMs)) continue;
