@@ -16,3 +16,33 @@ test("a search examines each finished log a few times, and not once for each job
   assert.equal(agent.lines().length, jobs);
   assert.deepEqual(agent.warnings(), []);
 });
+
+for (const [name, move] of Object.entries({
+  moved: "mv job-b.log done/",
+  "moved and compressed": "mv job-b.log done/; gzip done/job-b.log",
+  "copied and deleted": "cp job-b.log done/; rm job-b.log",
+}))
+  test(`a job's log that is created and ${name} during a stop is shipped once`, async (t) => {
+    const agent = await start(t, { entries, before: "mkdir done; echo old > done/job-0.log; sleep 0.05" });
+    await agent.run("echo a > job-a.log");
+    await agent.runWhileStopped(`sleep 0.05; echo b > job-b.log; ${move}`);
+    await agent.runWhileStopped("touch other");
+    assert.deepEqual(agent.lines(), ["a", "b"]);
+    assert.deepEqual(agent.warnings(), []);
+  });
+
+test("a log's copy is no job's log, although the glob matches its name", async (t) => {
+  const agent = await start(t, { entries, before: "mkdir done; echo 1 > app.log" });
+  await agent.runWhileStopped("sleep 0.05; touch other; cp app.log done/app.1.log");
+  await agent.run(": > app.log; echo 2 >> app.log");
+  assert.deepEqual(agent.lines(), ["1", "2"]);
+});
+
+for (const first of ["app.0.log", "app.1.log"])
+  test(`without rotated, the move of ${first} shows where the next numbers go`, async (t) => {
+    const agent = await start(t, { before: `mkdir old; echo 1 > ${first}` });
+    await agent.runWhileStopped(
+      `sleep 0.05; echo 2 > app.2.log; mv ${first} old/; echo 3 > app.3.log; sleep 0.05; mv app.2.log old/`,
+    );
+    assert.deepEqual(agent.lines().toSorted(), ["1", "2", "3"]);
+  });

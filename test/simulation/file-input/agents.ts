@@ -84,7 +84,8 @@ export abstract class Agents {
     this.setDiskFull(this.#isDiskFull);
     if (this.entry !== undefined) return;
     if (this.dataDisk.owner !== this.#sender.ip) await this.#renewIds(this.current);
-    const { glob, from, format, isContainer, archives, ignoreOlderThanSeconds, excludePaths } = settings;
+    const { glob, from, format, isContainer, archives, ignoreOlderThanSeconds, excludePaths, rotated } =
+      settings;
     this.entry = {
       path: world.path(glob),
       topic: this.#topic,
@@ -94,6 +95,7 @@ export abstract class Agents {
       archives,
       ignoreOlderThanSeconds,
       excludePaths,
+      rotated,
       rules: this.#rules,
     };
     await this.addEntry(this.entry);

@@ -18,6 +18,8 @@ export interface Settings {
   readonly ignoreOlderThanSeconds?: number | undefined;
   /** The entry's `excludePaths`, for rotated names. The oracle does not know them. No seed sets it. */
   readonly excludePaths?: string[] | undefined;
+  /** The entry's `rotated` glob. The oracle does not know it. No seed sets it. */
+  readonly rotated?: string | undefined;
   /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */
   readonly format: "plain" | "text" | "multiline" | "json";
   /** A container runtime wraps the lines in the CRI format, and splits some into rows. */

@@ -133,3 +133,20 @@ test("the watermark waits for a rotated file whose path gets a new file during t
       ops: [poll, append, { op: "rotate", noCreate: true }, { op: "poll", afterCalls, during: [append] }],
     });
 });
+
+test("a job's log that is moved to the directory of `rotated` while no agent runs is shipped", async () => {
+  const log = "app-job7x.log";
+  for (const end of ["stop", "crash"] as const)
+    for (const mode of [{}, { inotify: {} }]) {
+      const { violation, losses, transcript } = await simulate({
+        ...mode,
+        rotated: "old/*",
+        ops: [poll, poll, { op: end }, { op: "append", log }, { op: "rename", log, to: `old/${log}` }],
+      });
+      assert.deepEqual({ violation, losses }, { violation: undefined, losses: 0 });
+      assert.deepEqual(
+        transcript.flatMap((line) => /^ +sent .* as (.+)$/.exec(line)?.[1] ?? []),
+        [`/${log}`],
+      );
+    }
+});

@@ -204,7 +204,8 @@ export class LearnedNames {
     const examples = [...paths, ...(this.#copies.get(logPath) ?? []).map(({ path }) => path)].filter(
       (path) =>
         uncompressedPath(path) !== logPath &&
-        !isNamedAfter(path, { log: logPath }) &&
+        // `app.0.log` is named like one of its own rotated files.
+        (basename(uncompressedPath(path)) === basename(logPath) || !isNamedAfter(path, { log: logPath })) &&
         [dirname(path), dirname(dirname(path))].includes(dirname(logPath)),
     );
     // A symlink's target was created under its name, so it says nothing about rotation.

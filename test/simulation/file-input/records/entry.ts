@@ -8,7 +8,13 @@ export interface ModelEntry
     Partial<
       Pick<
         Settings,
-        "format" | "isContainer" | "rules" | "archives" | "ignoreOlderThanSeconds" | "excludePaths"
+        | "format"
+        | "isContainer"
+        | "rules"
+        | "archives"
+        | "ignoreOlderThanSeconds"
+        | "excludePaths"
+        | "rotated"
       >
     > {}
 
@@ -27,6 +33,7 @@ export function configOf(entry: ModelEntry, delivery?: Settings["delivery"]): Fi
     ...(delivery && { delivery }),
     ...(entry.archives && { archives: true }),
     ...(entry.ignoreOlderThanSeconds && { ignoreOlderThanSeconds: entry.ignoreOlderThanSeconds }),
+    ...(entry.rotated && { rotated: entry.rotated }),
     ...(entry.excludePaths && { excludePaths: entry.excludePaths }),
     ...(isContainer && { container: "cri" }),
     ...(format === "multiline" && { multiline: { continuation: "^ " } }),
