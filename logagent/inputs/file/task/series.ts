@@ -157,6 +157,13 @@ export class Series {
     return next.file;
   }
 
+  /** Call this when a rate limit holds a file back. If the next one may be another job's, it is owed its own share. */
+  throttled(file: OpenFile): void {
+    const next = this.#nextOf(file);
+    if (next?.before === undefined || !next.isWaiting) return;
+    next.isWaiting = isReused(next) || this.#haveOneWriter(next.before, next);
+  }
+
   /** A file has ended if the next one began after its last write. Returns undefined if it has not. */
   endOf(file: OpenFile, nowMs: number): { readonly isCyclic: boolean } | undefined {
     const next = this.#beganAfter(file);
@@ -166,8 +173,7 @@ export class Series {
     const isCyclic = isReused(next) || isCyclicWriter;
     // Idleness is no evidence of a cycle. The idle rule decides whether the first reuse of a name is a loss.
     const isIdle = nowMs - file.grownAtMs >= IDLE_MS;
-    const isOneWriter = !mayBeOfWorker(next.before, next) || this.#wereFilledInTurn(next.before, next);
-    return isCyclic || isIdle || isOneWriter ? { isCyclic } : undefined;
+    return isCyclic || isIdle || this.#haveOneWriter(next.before, next) ? { isCyclic } : undefined;
   }
 
   /** Whether the next file may continue this one's last line. Unlike {@link endOf}, this doesn't rule out that it is a worker's. */
@@ -199,6 +205,10 @@ export class Series {
     // An empty file may be waiting for its first line, unless its container has been replaced.
     if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
     return beganAtMs(next.before) <= beganAtMs(next) && hasEndedBefore(file, next) ? next : undefined;
+  }
+
+  #haveOneWriter(before: Member, next: Member): boolean {
+    return !mayBeOfWorker(before, next) || this.#wereFilledInTurn(before, next);
   }
 
   /** Whether this file and a neighbor were each filled before the next began, as with a rotation by size. */
