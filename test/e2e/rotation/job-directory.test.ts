@@ -1,7 +1,7 @@
 // Each job has a log of its own, which is moved to `done/` when the job ends.
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { start } from "./stalled-agent.ts";
+import { suite, test } from "node:test";
+import { type Setup, start } from "./stalled-agent.ts";
 
 const entries = [{ path: "*.log", rotated: "done/*" }];
 
@@ -18,24 +18,50 @@ test("a search examines each finished log a few times, and not once for each job
 });
 
 for (const [name, move] of Object.entries({
-  moved: "mv job-b.log done/",
-  "moved and compressed": "mv job-b.log done/; gzip done/job-b.log",
-  "copied and deleted": "cp job-b.log done/; rm job-b.log",
+  moved: "mv job-2.log done/",
+  "moved and compressed": "mv job-2.log done/; gzip done/job-2.log",
+  "copied and deleted": "cp job-2.log done/; rm job-2.log",
 }))
   test(`a job's log that is created and ${name} during a stop is shipped once`, async (t) => {
     const agent = await start(t, { entries, before: "mkdir done; echo old > done/job-0.log; sleep 0.05" });
-    await agent.run("echo a > job-a.log");
-    await agent.runWhileStopped(`sleep 0.05; echo b > job-b.log; ${move}`);
+    await agent.run("echo a > job-1.log");
+    await agent.runWhileStopped(`sleep 0.05; echo b > job-2.log; ${move}`);
     await agent.runWhileStopped("touch other");
     assert.deepEqual(agent.lines(), ["a", "b"]);
     assert.deepEqual(agent.warnings(), []);
   });
 
 test("a log's copy is no job's log, although the glob matches its name", async (t) => {
-  const agent = await start(t, { entries, before: "mkdir done; echo 1 > app.log" });
+  const agent = await start(t, { entries, before: "mkdir done; echo 1 > app.log; touch app.7.log" });
   await agent.runWhileStopped("sleep 0.05; touch other; cp app.log done/app.1.log");
   await agent.run(": > app.log; echo 2 >> app.log");
   assert.deepEqual(agent.lines(), ["1", "2"]);
+});
+
+suite("a new file that `rotated` matches is not shipped", () => {
+  const cases: Record<string, Setup & { readonly command: string }> = {
+    "if it is a copy under an unrelated name": { command: "cp job-1.log done/20270109.log" },
+    "if it is an excluded log": {
+      entries: [{ path: "*.log", rotated: "done/*", excludePaths: ["/**/secret.log", "/**/job-3.log"] }],
+      command: "echo x | tee secret.log > job-3.log; mv secret.log done/secret.1.log; mv job-3.log done/",
+    },
+    "if it is outside the log's directory": {
+      entries: [{ path: "a/*.log", rotated: "../done/*" }],
+      before: "mkdir a b done; echo 1 > a/job-1.log",
+      command: "echo x > b/job-2.log; mv b/job-2.log done/; touch a/other",
+    },
+    "if another entry rotates to it too": {
+      entries: [...entries, { path: "b/*.log", rotated: "../done/*", topic: "other" }],
+      before: "mkdir b done; echo 1 > job-1.log",
+      command: "echo x > b/job-2.log; mv b/job-2.log done/",
+    },
+  };
+  for (const [name, { command, ...setup }] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log", ...setup });
+      await agent.runWhileStopped(`sleep 0.05; touch other; ${command}`);
+      assert.deepEqual(agent.lines(), ["1"]);
+    });
 });
 
 for (const first of ["app.0.log", "app.1.log"])

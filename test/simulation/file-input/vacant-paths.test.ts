@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation } from "./scenario.ts";
-import { append, assertHolds, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
+import { ackAll, append, assertHolds, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
 import { report } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -135,18 +135,24 @@ test("the watermark waits for a rotated file whose path gets a new file during t
 });
 
 test("a job's log that is moved to the directory of `rotated` while no agent runs is shipped", async () => {
-  const log = "app-job7x.log";
+  const log = "app-2.log";
   for (const end of ["stop", "crash"] as const)
     for (const mode of [{}, { inotify: {} }]) {
       const { violation, losses, transcript } = await simulate({
         ...mode,
         rotated: "old/*",
-        ops: [poll, poll, { op: end }, { op: "append", log }, { op: "rename", log, to: `old/${log}` }],
+        ops: [
+          ...[{ op: "append", log: "app-1.log" } as const, poll, ackAll, poll, poll, { op: end }],
+          ...([
+            { op: "append", log },
+            { op: "rename", log, to: `old/${log}` },
+          ] as const),
+        ],
       });
       assert.deepEqual({ violation, losses }, { violation: undefined, losses: 0 });
       assert.deepEqual(
         transcript.flatMap((line) => /^ +sent .* as (.+)$/.exec(line)?.[1] ?? []),
-        [`/${log}`],
+        ["/app-1.log", `/${log}`],
       );
     }
 });

@@ -58,26 +58,17 @@ export class DeclaredFiles {
       const hasSuffix = unambiguousActivePaths(uncompressedPath(path)).length > 0;
       return !hasSuffix && isNamedAfter(path, { log: logPath }) ? "shared" : "other";
     }
-    const bestOfRivals = this.#bestOfRivals(path, logPath);
-    if (bestOfRivals === undefined && this.#hasFixedName(logPath)) return "own";
-    const matchLength = hasStem(path, logPath) ? stemOf(logPath).length : 0;
-    const lead = matchLength - (bestOfRivals ?? 0);
-    if (lead === 0) return "shared";
-    return lead > 0 ? "own" : "other";
-  }
-
-  /** Whether a matched file's name contains that of no log but this one. */
-  fitsOnly(path: string, logPath: string): boolean {
-    return this.ownerOf(path, logPath) === "own" && (this.#bestOfRivals(path, logPath) ?? 0) === 0;
-  }
-
-  /** The length of the longest stem of another log in a file's name, or 0. Undefined if no other log's glob matches the file. */
-  #bestOfRivals(path: string, logPath: string): number | undefined {
     const rivals = this.#rivals(path, logPath);
     const isRival = (log: string) => log !== logPath && log !== path;
-    if (!rivals.some((logs) => logs.values().some((alike) => alike.some(isRival)))) return undefined;
-    const stems = [...stemsIn(path)].filter((stem) => rivals.some((logs) => logs.get(stem)?.some(isRival)));
-    return Math.max(0, ...stems.map(({ length }) => length));
+    const hasRival = (logs: LogsByStem) => logs.values().some((alike) => alike.some(isRival));
+    if (this.#hasFixedName(logPath) && !rivals.some(hasRival)) return "own";
+    const ofRivals = [...stemsIn(path)].filter((stem) =>
+      rivals.some((logs) => logs.get(stem)?.some(isRival)),
+    );
+    const bestOfRivals = Math.max(0, ...ofRivals.map(({ length }) => length));
+    const matchLength = hasStem(path, logPath) ? stemOf(logPath).length : 0;
+    if (matchLength === bestOfRivals) return "shared";
+    return matchLength > bestOfRivals ? "own" : "other";
   }
 
   /** A wildcard in the entry's file name may also match logs that the agent has not seen yet. */

@@ -24,6 +24,7 @@ import type { SourceContext } from "../task/context.ts";
 import { mayBeUnrelated } from "./classify.ts";
 import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import type { SearchOptions } from "./findings.ts";
+import { MovedJobs } from "./moved-jobs.ts";
 
 /** The matching paths from which a new file was rotated since the last search, other than the `known` ones. */
 export async function findVacantPaths(
@@ -35,7 +36,7 @@ export async function findVacantPaths(
   }: {
     readonly view: DirectoryView;
     readonly context: SourceContext;
-    readonly known: ReadonlySetLike<string>;
+    readonly known: ReadonlyMap<string, unknown>;
     /** The keys of the files that the scan has matched. */
     readonly matched: ReadonlySetLike<string>;
   },
@@ -65,15 +66,11 @@ export async function findVacantPaths(
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
   for (const path of literals.values().flatMap((paths) => paths))
     if ((await view.declared.matches(path)).paths.size > 0) vacant.add(path);
-  const logsOfMoved = new Map<string, string[]>();
+  const movedJobs = new MovedJobs({ view, context, known }, options);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (!hasChangedSince(logFolder, searchedAtMs)) continue;
-    for (const path of await newDeclaredFiles(logFolder, view, searchedAtMs)) {
-      if (slice.isOver) await slice.yieldTurn(options);
-      const log = join(logFolder, basename(uncompressedPath(path)));
-      if (isUnknownLog(log) && view.declared.fitsOnly(path, log)) logsOfMoved.getOrInsert(path, []).push(log);
-    }
+    for (const path of await movedJobs.find(logFolder)) if (isUnknownLog(path)) vacant.add(path);
     for (const folder of foldersToSearch(logFolder, await view.list(logFolder))) {
       if (folder !== logFolder && !ARCHIVE_FOLDER.test(basename(folder))) continue;
       const { byLog } = await view.names(folder);
@@ -89,24 +86,7 @@ export async function findVacantPaths(
       }
     }
   }
-  // A job's log is moved under its own name. If several directories share the glob, that name doesn't say where it was.
-  return vacant.union(new Set([...logsOfMoved.values()].filter((logs) => new Set(logs).size === 1).flat()));
-}
-
-/** The files that were created since this time, and that `rotated` matches for the logs of a directory. */
-async function newDeclaredFiles(
-  logFolder: string,
-  view: DirectoryView,
-  sinceMs: number,
-): Promise<readonly string[]> {
-  const { paths, folders } = await view.declared.matches(join(logFolder, "any"));
-  const found: string[] = [];
-  for (const folder of folders)
-    for (const { path, birthtimeNs } of (await view.list(folder)).files.values()) {
-      if (!paths.has(path)) continue;
-      if (msOf(birthtimeNs || (statOf(path)?.mtimeNs ?? 0n)) >= sinceMs) found.push(path);
-    }
-  return found;
+  return vacant;
 }
 
 /** Some programs never write to the bare name: `rotatelogs` writes to `app.log.20270101`, and Java to `app.log.0`. */
