@@ -46,7 +46,9 @@ export class RequestLimit {
   async isTooLarge(bytes: number, probe: () => Promise<ProbeResult>): Promise<boolean> {
     if (bytes <= REQUEST_BYTES_MIN) return false;
     const before = this.#suspect;
-    const suspect = { bytes, probeResets: before?.probeResets ?? 0 };
+    // Larger probes say nothing about this size.
+    const probeResets = before !== undefined && bytes >= before.bytes ? before.probeResets : 0;
+    const suspect = { bytes, probeResets };
     this.#suspect = suspect;
     if (before === undefined) return false;
     for (; suspect.probeResets < PROBE_RESETS_MIN; suspect.probeResets += 1) {

@@ -49,6 +49,14 @@ suite("RequestLimit", () => {
     assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, 1_000_000]);
   });
 
+  test("does not count the probes of a larger request", async () => {
+    const limit = new RequestLimit(1_000_000);
+    const results = (["reset", "reset", "inconclusive", "reset", "passed"] as const).values();
+    const probe = async () => results.next().value ?? assert.fail("too many probes");
+    for (const bytes of [800_000, 800_000, 20_000]) assert.equal(await limit.isTooLarge(bytes, probe), false);
+    assert.ok(results.next().done);
+  });
+
   test("stays at the configured size after a larger line has passed", () => {
     const limit = new RequestLimit(100_000);
     limit.halve(400_000, 0);
