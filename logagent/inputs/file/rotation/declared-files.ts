@@ -44,6 +44,10 @@ export class DeclaredFiles {
   /** The matched files that are certainly the log's. */
   async filesOf(logPath: string): Promise<readonly string[]> {
     const matches = await this.matches(logPath);
+    if (matches.paths.size === 0) return [];
+    // Thousands of directories may each have an `out.log`. No file's name tells such logs apart.
+    const alike = this.#ownRivals(logPath)?.get(stemOf(logPath)) ?? [];
+    if (alike.some((log) => log !== logPath && !matches.paths.has(log))) return [];
     const paths = this.#hasFixedName(logPath)
       ? matches.paths
       : (this.#filesByStem(matches).get(stemOf(logPath)) ?? []);
@@ -95,16 +99,20 @@ export class DeclaredFiles {
   /** The logs whose `rotated` globs match the file, for each entry. They may include the log itself. */
   #rivals(path: string, logPath: string): readonly LogsByStem[] {
     const { entry, deps } = this.#context;
-    const { rotated = "" } = entry;
+    const others = deps.owners.rotatingTo(path).filter((other) => other !== entry.path);
+    return others.map((other): LogsByStem => this.#logsOfOther(other)).concat(this.#ownRivals(logPath) ?? []);
+  }
+
+  #ownRivals(logPath: string): LogsByStem | undefined {
+    const { path, rotated } = this.#context.entry;
+    if (rotated === undefined || path === logPath) return undefined;
     const globOf = (log: string) => resolve(dirname(log), rotated);
     this.#ownLogs ??= new Map(
-      Map.groupBy(this.#logsOf(entry.path), globOf)
+      Map.groupBy(this.#logsOf(path), globOf)
         .entries()
         .map(([glob, logs]) => [glob, Map.groupBy(logs, stemOf)]),
     );
-    const own = entry.path === logPath ? undefined : this.#ownLogs.get(globOf(logPath));
-    const others = deps.owners.rotatingTo(path).filter((other) => other !== entry.path);
-    return others.map((other): LogsByStem => this.#logsOfOther(other)).concat(own ?? []);
+    return this.#ownLogs.get(globOf(logPath));
   }
 
   #logsOf(entry: string): ReadonlySet<string> {
