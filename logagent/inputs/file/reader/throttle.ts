@@ -95,7 +95,7 @@ export class Throttle {
     const isHeld = !isSkipping() && queue.isHolding(account);
     if (isHeld) {
       this.#held.add(shipment);
-      this.#streams.series.throttled(shipment.file);
+      if (this.#options.per === "file") this.#streams.series.throttled(shipment.file);
       await this.#skipExcess(shipment, queue, bound);
     }
     // A larger share would be missing for the other files until this one has read its chunk.

@@ -69,8 +69,7 @@ interface Member extends Omit<SeriesName, "series"> {
 export class Series {
   readonly #members = new Map<OpenFile, Member>();
   readonly #byKey = new Map<string, Set<Member>>();
-  /** The files that are not linked yet. */
-  readonly #opened = new Set<Member>();
+  readonly #unlinked = new Set<Member>();
   /** By series: the earliest path that the last scan has left to the next one. */
   readonly #postponed = new Map<string, SeriesName>();
 
@@ -80,7 +79,7 @@ export class Series {
     const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
     this.#members.set(file, member);
     this.#byKey.getOrInsertComputed(key, () => new Set()).add(member);
-    this.#opened.add(member);
+    this.#unlinked.add(member);
   }
 
   /** Call this after each scan, with the paths whose files it may not have opened because they changed meanwhile. */
@@ -94,16 +93,16 @@ export class Series {
 
   /** Links the files that a scan has opened to their predecessors. Those that follow a postponed path are left to a later call. */
   link(): void {
-    if (this.#opened.size === 0) return;
+    if (this.#unlinked.size === 0) return;
     const keys = new Set<string>();
-    for (const member of this.#opened) {
+    for (const member of this.#unlinked) {
       if (member.isWaiting && this.#followsPostponed(member)) continue;
-      this.#opened.delete(member);
+      this.#unlinked.delete(member);
       keys.add(member.key);
     }
     for (const key of keys) {
       const members = [...(this.#byKey.get(key) ?? [])].filter(
-        (member) => !this.#opened.has(member) && this.#isNewestAtPath(member.file),
+        (member) => !this.#unlinked.has(member) && this.#isNewestAtPath(member.file),
       );
       members.sort((a, b) => compareInSeries(a, a.file.stream.age, b, b.file.stream.age));
       for (const [at, member] of members.entries()) {
@@ -141,7 +140,7 @@ export class Series {
     if (member?.isWaiting !== true) return true;
     const before = member.before?.file;
     member.waitingSinceMs ??= nowMs;
-    if (this.#opened.has(member) && nowMs - member.waitingSinceMs < POSTPONED_WAIT_MS) return false;
+    if (this.#unlinked.has(member) && nowMs - member.waitingSinceMs < POSTPONED_WAIT_MS) return false;
     const mayEnd = before?.failedReads === 0 && this.#members.has(before) && !overlaps(before, member);
     // A number may also tell apart the logs of workers, which are written at the same time.
     member.isWaiting =
@@ -157,7 +156,7 @@ export class Series {
     return next.file;
   }
 
-  /** Call this when a rate limit holds a file back. If the next one may be another job's, it is owed its own share. */
+  /** Call this when a file's own rate limit holds it back. The next file has a limit of its own if it may be another job's. */
   throttled(file: OpenFile): void {
     const next = this.#nextOf(file);
     if (next?.before === undefined || !next.isWaiting) return;
@@ -185,7 +184,7 @@ export class Series {
     const member = this.#members.get(file);
     if (member === undefined) return;
     this.#members.delete(file);
-    this.#opened.delete(member);
+    this.#unlinked.delete(member);
     const series = this.#byKey.get(member.key);
     if (series?.delete(member) === true && series.size === 0) this.#byKey.delete(member.key);
     // The next file still waits for the one that this file has waited for.

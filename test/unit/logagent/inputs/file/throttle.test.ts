@@ -129,25 +129,25 @@ suite("rateLimit", () => {
       await fixture.stop(running);
     });
 
-  for (const [first, next, waits] of [
-    ["job-1.log", "job-2.log", false],
-    ["app-2027-01-09.log", "app-2027-01-10.log", true],
+  for (const [per, first, next, waits] of [
+    ["file", "job-1.log", "job-2.log", false],
+    ["entry", "app.1.log", "app.2.log", true],
+    ["file", "app-2027-01-09.log", "app-2027-01-10.log", true],
   ] as const)
-    for (const per of ["file", "entry"] as const)
-      test(`per ${per} ${waits ? "keeps" : "does not keep"} ${next} behind the backlog of ${first}`, async () => {
-        await using fixture = await openFixture();
-        write(fixture.path(first), linesOf("first", 2_000));
-        const running = fixture.start({
-          path: fixture.path("*.log"),
-          rateLimit: { linesPerSecond: 100, per },
-        });
-        await fixture.tick(running, 1000);
-        write(fixture.path(next), linesOf("next", 3));
-        await fixture.tick(running, 4000);
-        assert.ok(fixture.shipped("first").length < 2_000);
-        assert.equal(fixture.shipped("next").length, waits ? 0 : 3);
-        await fixture.stop(running);
+    test(`per ${per} ${waits ? "keeps" : "does not keep"} ${next} behind the backlog of ${first}`, async () => {
+      await using fixture = await openFixture();
+      write(fixture.path(first), linesOf("first", 2_000));
+      const running = fixture.start({
+        path: fixture.path("*.log"),
+        rateLimit: { linesPerSecond: 100, per },
       });
+      await fixture.tick(running, 1000);
+      write(fixture.path(next), linesOf("next", 3));
+      await fixture.tick(running, 4000);
+      assert.ok(fixture.shipped("first").length < 2_000);
+      assert.equal(fixture.shipped("next").length, waits ? 0 : 3);
+      await fixture.stop(running);
+    });
 
   for (const [name, fields, lines] of [
     ["a long line", { rateLimit: { bytesPerSecond: 10_000 } }, ["b ".padEnd(100_000, ".")]],
