@@ -20,15 +20,30 @@ test("a search examines each finished log a few times, and not once for each job
 for (const [name, move] of Object.entries({
   moved: "mv job-2.log done/",
   "moved and compressed": "mv job-2.log done/; gzip done/job-2.log",
-  "copied and deleted": "cp job-2.log done/; rm job-2.log",
 }))
   test(`a job's log that is created and ${name} during a stop is shipped once`, async (t) => {
     const agent = await start(t, { entries, before: "mkdir done; echo old > done/job-0.log; sleep 0.05" });
     await agent.run("echo a > job-1.log");
-    await agent.runWhileStopped(`sleep 0.05; echo b > job-2.log; ${move}`);
+    await agent.runWhileStopped(`sleep 0.05; echo b > job-2.log; sleep 0.05; ${move}`);
     await agent.runWhileStopped("touch other");
     assert.deepEqual(agent.lines(), ["a", "b"]);
     assert.deepEqual(agent.warnings(), []);
+  });
+
+for (const [name, command] of Object.entries({
+  "a copy under another number": "cp job-1.log done/job-2.log",
+  "a copy that keeps its mtime": "echo 2 > x; sleep 0.05; cp -p x done/job-2.log",
+  "a job's log that is copied and deleted": "echo 2 > job-2.log; cp job-2.log done/; rm job-2.log",
+  "an archive that is written from a pipe": "gzip -c job-1.log > done/job-2.log.gz",
+}))
+  test(`${name} is reported, but not shipped`, async (t) => {
+    const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log" });
+    await agent.runWhileStopped(`sleep 0.05; touch other; ${command}`);
+    assert.deepEqual(agent.lines(), ["1"]);
+    assert.deepEqual(
+      agent.warnings().map(({ code }) => code),
+      ["possibly-rotated-file"],
+    );
   });
 
 test("a log's copy is no job's log, although the glob matches its name", async (t) => {
@@ -43,17 +58,18 @@ suite("a new file that `rotated` matches is not shipped", () => {
     "if it is a copy under an unrelated name": { command: "cp job-1.log done/20270109.log" },
     "if it is an excluded log": {
       entries: [{ path: "*.log", rotated: "done/*", excludePaths: ["/**/secret.log", "/**/job-3.log"] }],
-      command: "echo x | tee secret.log > job-3.log; mv secret.log done/secret.1.log; mv job-3.log done/",
+      command:
+        "echo x | tee secret.log > job-3.log; sleep 0.05; mv secret.log done/secret.1.log; mv job-3.log done/",
     },
     "if it is outside the log's directory": {
       entries: [{ path: "a/*.log", rotated: "../done/*" }],
       before: "mkdir a b done; echo 1 > a/job-1.log",
-      command: "echo x > b/job-2.log; mv b/job-2.log done/; touch a/other",
+      command: "echo x > b/job-2.log; sleep 0.05; mv b/job-2.log done/; touch a/other",
     },
     "if another entry rotates to it too": {
       entries: [...entries, { path: "b/*.log", rotated: "../done/*", topic: "other" }],
       before: "mkdir b done; echo 1 > job-1.log",
-      command: "echo x > b/job-2.log; mv b/job-2.log done/",
+      command: "echo x > b/job-2.log; sleep 0.05; mv b/job-2.log done/",
     },
   };
   for (const [name, { command, ...setup }] of Object.entries(cases))

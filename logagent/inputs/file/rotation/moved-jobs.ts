@@ -3,71 +3,71 @@
 
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import {
-  changingPartOf,
-  parseRotatedName,
-  uncompressedPath,
-} from "../../../../base/patterns/rotated-names.ts";
-import { statOf } from "../../../files/stat.ts";
-import { msOf } from "../../../files/times.ts";
-import type { SourceContext } from "../task/context.ts";
-import type { DirectoryView } from "./directory-view.ts";
-import type { SearchOptions } from "./findings.ts";
-
-interface Search {
-  readonly view: DirectoryView;
-  readonly context: SourceContext;
-  /** By the paths of the entry's logs. */
-  readonly known: ReadonlyMap<string, unknown>;
-}
+import { changingPartOf, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { hasChangedSince, type ListedFile, toListedFile } from "../../../files/directory-cache.ts";
+import { isArchive, keepsMtime, msOf, type NamedFile, showsRename } from "../../../files/times.ts";
+import type { CandidateSearch } from "./candidates.ts";
+import { NEW } from "./origins.ts";
+import { NOT_MOVED, WAS_ACTIVE } from "./other-names.ts";
 
 /**
  * Finds such logs among the new files that `rotated` matches. That glob also matches copies, and it may match the files of other
- * directories or entries. So a file must be below the log's directory, and differ from a known log there only in a date or number.
+ * directories or entries. So a file must be below the log's directory, and be named like a known log there.
  */
-export class MovedJobs {
-  readonly #search: Search;
-  readonly #options: SearchOptions;
-  #logsByFolder: ReadonlyMap<string, readonly string[]> | undefined;
-
-  constructor(search: Search, options: SearchOptions) {
-    this.#search = search;
-    this.#options = options;
-  }
-
-  /** The paths in this directory that those files would have had. */
-  async find(logFolder: string): Promise<readonly string[]> {
-    const { view, context, known } = this.#search;
-    if (context.entry.rotated === undefined) return [];
-    this.#logsByFolder ??= Map.groupBy(known.keys(), dirname);
-    const logs = this.#logsByFolder.get(logFolder) ?? [];
-    if (logs[0] === undefined) return [];
-    const templates = new Set(logs.map((log) => changingPartOf(log).template));
-    const { paths, folders } = await view.declared.matches(logs[0]);
-    const slice = new TimeSlice(context.deps.clock);
-    const found: string[] = [];
-    for (const folder of folders) {
-      if (!folder.startsWith(`${logFolder}/`)) continue;
-      for (const { path, birthtimeNs } of (await view.list(folder)).files.values()) {
-        if (slice.isOver) await slice.yieldTurn(this.#options);
-        if (!paths.has(path) || !this.#isNew(path, birthtimeNs)) continue;
-        const log = join(logFolder, basename(uncompressedPath(path)));
-        if (templates.has(changingPartOf(log).template) && !this.#mayBeOfOther(path, log)) found.push(log);
-      }
+export async function findMovedJobs(search: CandidateSearch): Promise<void> {
+  const { context, findings, options, paths, view } = search;
+  if (context.entry.rotated === undefined) return;
+  const slice = new TimeSlice(context.deps.clock);
+  const decided = new Set(findings.candidates.map(({ path }) => path));
+  const knownLogs = paths.values().filter(({ checkpoints }) => checkpoints.length > 0);
+  for (const [logFolder, logs] of Map.groupBy(knownLogs, ({ path }) => dirname(path))) {
+    if (logs[0] === undefined || !hasChangedSince(logFolder, options.searchedAtMs)) continue;
+    const examples = new Map(logs.map(({ path }) => [changingPartOf(path).template, path]));
+    for (const listed of await recentFilesOf(logs[0].path, search)) {
+      if (slice.isOver) await slice.yieldTurn(options);
+      const logPath = join(logFolder, basename(uncompressedPath(listed.path)));
+      const example = examples.get(changingPartOf(logPath).template);
+      if (example === undefined || decided.has(listed.path) || !mayBeOfJob(listed, logPath, search)) continue;
+      const file = view.stat(listed);
+      if (file === undefined) findings.racedPaths.add(logPath);
+      else if (search.isNew(file)) await add(file, { logPath, example }, search);
     }
-    return found;
   }
+}
 
-  #isNew(path: string, birthtimeNs: bigint): boolean {
-    return msOf(birthtimeNs || (statOf(path)?.mtimeNs ?? 0n)) >= this.#options.searchedAtMs;
-  }
+/** The files below a log's directory that `rotated` matches, except those that were created before the last search. */
+async function recentFilesOf(logPath: string, { view, options }: CandidateSearch): Promise<ListedFile[]> {
+  const { paths, folders } = await view.declared.matches(logPath);
+  const below = `${dirname(logPath)}/`;
+  const found: ListedFile[] = [];
+  for (const folder of folders.values().filter((one) => one.startsWith(below)))
+    for (const file of (await view.list(folder)).files) {
+      const [, { path, birthtimeNs }] = file;
+      const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < options.searchedAtMs;
+      if (!isOld && paths.has(path)) found.push(toListedFile(file));
+    }
+  return found;
+}
 
-  /** `done/app.2.log` may be a copy of `app.log`, even if `app.1.log` is a log. */
-  #mayBeOfOther(path: string, log: string): boolean {
-    const { context, known } = this.#search;
-    return (
-      parseRotatedName(log).some(({ original }) => known.has(join(dirname(log), original))) ||
-      context.deps.owners.rotatingTo(path).some((entry) => entry !== context.entry.path)
-    );
-  }
+function mayBeOfJob(file: ListedFile, logPath: string, search: CandidateSearch): boolean {
+  const { context, paths } = search;
+  if (search.isKnown(file) || paths.has(logPath) || !context.matches(logPath)) return false;
+  // `done/app.2.log` may be a copy of `app.log`, even if `app.1.log` is a log.
+  if (search.isRotatedName(logPath) || search.eventsCover(logPath)) return false;
+  return context.deps.owners.rotatingTo(file.path).every((entry) => entry === context.entry.path);
+}
+
+/** A file whose times show no move may be a copy, so it is only reported. */
+async function add(
+  file: NamedFile,
+  { logPath, example }: { readonly logPath: string; readonly example: string },
+  search: CandidateSearch,
+): Promise<void> {
+  const { stats } = file;
+  if (isArchive(file) && keepsMtime(stats)) {
+    const origin = await search.origins.of({ ...file, logPath, mayBeNew: true, mayBeUnrelated: false });
+    search.add({ ...file, logPath, origin, classification: WAS_ACTIVE });
+  } else if (!isArchive(file) && showsRename(stats) && !keepsMtime(stats))
+    search.add({ ...file, logPath, origin: NEW, classification: WAS_ACTIVE });
+  else search.add({ ...file, logPath: example, origin: NEW, classification: NOT_MOVED });
 }

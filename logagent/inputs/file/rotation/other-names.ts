@@ -27,14 +27,17 @@ import type { IsInWindow, PathFacts } from "./findings.ts";
 import { pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
 
-const WAS_ACTIVE: Classification = {
+export const WAS_ACTIVE: Classification = {
   kind: "rotated",
   why: "the entry matches the name that it had before it was moved or compressed",
 };
 
 const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 
-const NOT_MOVED: Classification = { kind: "ambiguous", why: "created in its directory, not moved there" };
+export const NOT_MOVED: Classification = {
+  kind: "ambiguous",
+  why: "created in its directory, not moved there",
+};
 
 /** The unknown files with one name template that were created since the last search, oldest first. */
 interface NewFiles {

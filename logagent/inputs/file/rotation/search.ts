@@ -35,6 +35,7 @@ import {
 } from "./findings.ts";
 import { isDeletedLog, needsArchive, type PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
+import { findMovedJobs } from "./moved-jobs.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
 import { findVacantPaths } from "./vacant-paths.ts";
 
@@ -115,6 +116,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     await learnedNames.find(facts, isInWindow);
     await datedTargets.find(facts, isInWindow);
   }
+  await findMovedJobs(candidates);
   candidates.findForeignCopies();
   const missedFiles = new MissedFiles(candidates);
   for (const { facts, isInWindow } of wanted) {

@@ -24,7 +24,6 @@ import type { SourceContext } from "../task/context.ts";
 import { mayBeUnrelated } from "./classify.ts";
 import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import type { SearchOptions } from "./findings.ts";
-import { MovedJobs } from "./moved-jobs.ts";
 
 /** The matching paths from which a new file was rotated since the last search, other than the `known` ones. */
 export async function findVacantPaths(
@@ -36,7 +35,7 @@ export async function findVacantPaths(
   }: {
     readonly view: DirectoryView;
     readonly context: SourceContext;
-    readonly known: ReadonlyMap<string, unknown>;
+    readonly known: ReadonlySetLike<string>;
     /** The keys of the files that the scan has matched. */
     readonly matched: ReadonlySetLike<string>;
   },
@@ -66,11 +65,9 @@ export async function findVacantPaths(
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
   for (const path of literals.values().flatMap((paths) => paths))
     if ((await view.declared.matches(path)).paths.size > 0) vacant.add(path);
-  const movedJobs = new MovedJobs({ view, context, known }, options);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (!hasChangedSince(logFolder, searchedAtMs)) continue;
-    for (const path of await movedJobs.find(logFolder)) if (isUnknownLog(path)) vacant.add(path);
     for (const folder of foldersToSearch(logFolder, await view.list(logFolder))) {
       if (folder !== logFolder && !ARCHIVE_FOLDER.test(basename(folder))) continue;
       const { byLog } = await view.names(folder);
