@@ -121,16 +121,18 @@ class DialedSocket extends EventEmitter {
     });
   }
 
-  /** Calls `onConnect`, or emits "error". */
+  /** Calls `onConnect` or emits "error", also after `end()`: otherwise kafkajs waits for its connection timeout. */
   async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
+    const signal = AbortSignal.any([this.#ended.signal, this.#closing]);
     try {
-      this.#socket = await dial({ signal: AbortSignal.any([this.#ended.signal, this.#closing]) });
+      this.#socket = await dial({ signal });
+      signal.throwIfAborted();
     } catch (error) {
-      if (!this.#ended.signal.aborted) this.emit("error", error);
+      this.#socket?.destroy();
+      this.emit("error", error);
       return;
     }
     const socket = this.#socket;
-    if (this.#ended.signal.aborted) return void socket.destroy();
     socket.on("data", (chunk: Buffer) => this.#countResponses(chunk));
     for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
     // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
