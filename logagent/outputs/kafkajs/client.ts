@@ -31,6 +31,7 @@ export async function loadKafkajs(
   deps: SinkDeps & Abortable,
 ): Promise<Kafka> {
   const { default: library } = await import("kafkajs");
+  await import("./idle-timer.ts");
   const { tls, sasl } = options;
   // kafkajs would report an unusable file as a network error.
   if (tls.enabled) await readNamedTlsFiles(tls, tlsFileError);

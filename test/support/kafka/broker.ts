@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import kafkajs, { type Admin } from "kafkajs";
+import "../../../logagent/outputs/kafkajs/idle-timer.ts";
 import { ensureKafka, type KafkaDistribution } from "../deps/programs.js";
 import { eventually, freePort, type RunningProcess, temporaryFolder } from "../process.ts";
 import { classArchive, type NodeOptions, startKafkaNode } from "./node.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Server } from "node:net";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { loadKafkajs } from "../../../../../logagent/outputs/kafkajs/client.ts";
 import { testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
@@ -17,6 +18,17 @@ async function adminOf(server: Server, { hasTls = false } = {}) {
   return kafka.admin();
 }
 
+/** Responds to ApiVersions v2 with no error, no APIs and no throttle time. */
+function serveVersions(socket: Socket): void {
+  socket.on("data", (request: Buffer) => {
+    const response = Buffer.alloc(18);
+    response.writeInt32BE(response.length - 4);
+    const correlationId = request.readInt32BE(8);
+    response.writeInt32BE(correlationId, 4);
+    socket.write(response);
+  });
+}
+
 suite("loadKafkajs", () => {
   test("a disconnect fails a pending connect, without waiting for its timeout", async () => {
     await using server = createServer((socket) => socket.on("error", () => undefined).resume());
@@ -26,5 +38,16 @@ suite("loadKafkajs", () => {
     await admin.disconnect();
     await failed;
     assert.ok(!process.getActiveResourcesInfo().includes("Timeout"));
+  });
+
+  test("an idle connection sets no timers", async (t) => {
+    await using server = createServer(serveVersions);
+    const admin = await adminOf(server);
+    await admin.connect();
+    const timers = t.mock.method(globalThis, "setTimeout").mock;
+    await sleep(20);
+    const count = timers.callCount();
+    await admin.disconnect();
+    assert.equal(count, 0);
   });
 });
