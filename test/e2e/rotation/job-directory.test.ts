@@ -35,15 +35,58 @@ for (const [name, command] of Object.entries({
   "a copy that keeps its mtime": "echo 2 > x; sleep 0.05; cp -p x done/job-2.log",
   "a job's log that is copied and deleted": "echo 2 > job-2.log; cp job-2.log done/; rm job-2.log",
   "an archive that is written from a pipe": "gzip -c job-1.log > done/job-2.log.gz",
+  "a copy beside a job's log that is moved too": "mv job-1.log done/; echo 2 > done/job-2.log",
 }))
-  test(`${name} is reported, but not shipped`, async (t) => {
+  test(`${name} is one possible loss, and is not shipped`, async (t) => {
     const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log" });
     await agent.runWhileStopped(`sleep 0.05; touch other; ${command}`);
+    await agent.runWhileStopped("touch another");
     assert.deepEqual(agent.lines(), ["1"]);
-    assert.deepEqual(
-      agent.warnings().map(({ code }) => code),
-      ["possibly-rotated-file"],
-    );
+    assert.deepEqual(agent.losses(), ["job-2.log unknown: gone before it was opened"]);
+    assert.ok(agent.warnings().some(({ code }) => code === "possibly-rotated-file"));
+  });
+
+for (const [name, before] of Object.entries({
+  "beside another one": "echo 1 > a7f3.log",
+  "as the first one of its entry": ":",
+}))
+  for (const compress of [":", "gzip done/c9be.log"])
+    test(`a log with a random name that is moved during a stop ${name} is a possible loss (${compress})`, async (t) => {
+      const agent = await start(t, { entries, before: `mkdir done; ${before}` });
+      await agent.runWhileStopped(
+        `sleep 0.05; echo 2 > c9be.log; sleep 0.05; mv c9be.log done/; ${compress}`,
+      );
+      await agent.runWhileStopped("touch other");
+      assert.ok(!agent.lines().includes("2"));
+      assert.deepEqual(agent.losses(), ["c9be.log unknown: gone before it was opened"]);
+    });
+
+for (const [name, end] of Object.entries({
+  "copied and deleted": "cp job-2.log done/; rm job-2.log",
+  "copied with its mtime, deleted and compressed": "cp -p job-2.log done/; rm job-2.log; gzip done/job-2.log",
+}))
+  test(`a shipped log that is ${name} before a restart is neither reported nor repeated`, async (t) => {
+    const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log" });
+    await agent.run("echo 2 > job-2.log; sleep 0.05");
+    await agent.run(end, { polls: 100 });
+    await agent.runWhileStopped("touch other");
+    assert.deepEqual(agent.lines(), ["1", "2"]);
+    assert.deepEqual(agent.warnings(), []);
+  });
+
+for (const [name, command] of Object.entries({
+  "an empty log": "touch job-2.log; mv job-2.log done/",
+  "a backup": "cp job-1.log done/job-1-backup.log",
+  "a rotated file of an excluded log": "mv debug.log done/debug.1.log; touch debug.log",
+  "a file that the entry would not match": "echo x > done/report.csv",
+}))
+  test(`${name} in the directory of \`rotated\` is no loss`, async (t) => {
+    const agent = await start(t, {
+      entries: [{ ...entries[0]!, excludePaths: ["/**/debug.log"] }],
+      before: "mkdir done; echo 1 > job-1.log; echo x > debug.log",
+    });
+    await agent.runWhileStopped(`sleep 0.05; touch other; ${command}`);
+    assert.deepEqual(agent.losses(), []);
   });
 
 test("a log's copy is no job's log, although the glob matches its name", async (t) => {

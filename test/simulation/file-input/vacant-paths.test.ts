@@ -156,3 +156,30 @@ test("a job's log that is moved to the directory of `rotated` while no agent run
       );
     }
 });
+
+test("an unseen job's log in the directory of `rotated` is a possible loss, if its name or times leave a doubt", async () => {
+  for (const [log, pauseMs] of [
+    ["c9be.log", 20],
+    ["app-2.log", 0],
+  ] as const)
+    for (const [before, mode] of [
+      [[stop], {}],
+      [[stop], { inotify: {} }],
+      [[], {}],
+    ] as const) {
+      const { violation, losses, deliveries } = await simulate({
+        ...mode,
+        pauseMs,
+        rotated: "done/*",
+        ops: [
+          ...[{ op: "append", log: "app-1.log" } as const, poll, ackAll, poll, poll, ...before],
+          ...([
+            { op: "wait", ms: 100 },
+            { op: "append", log },
+            { op: "rename", log, to: `done/${log}` },
+          ] as const),
+        ],
+      });
+      assert.deepEqual({ violation, losses, deliveries }, { violation: undefined, losses: 1, deliveries: 1 });
+    }
+});

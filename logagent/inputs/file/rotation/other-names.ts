@@ -34,7 +34,7 @@ export const WAS_ACTIVE: Classification = {
 
 const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 
-export const NOT_MOVED: Classification = {
+const NOT_MOVED: Classification = {
   kind: "ambiguous",
   why: "created in its directory, not moved there",
 };

@@ -448,6 +448,7 @@ function noFindings(): Findings {
     scanResults: new Map(),
     candidates: [],
     missed: new Map(),
+    missedLogs: [],
     racedPaths: new Set(),
     archivedPaths: new Set(),
   };
