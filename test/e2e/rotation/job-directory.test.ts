@@ -89,6 +89,65 @@ for (const [name, command] of Object.entries({
     assert.deepEqual(agent.losses(), []);
   });
 
+const MOVED = "sleep 0.05; echo 2 > job-2.log; sleep 0.05; mv job-2.log done/";
+
+for (const [name, { command = MOVED, ...setup }] of Object.entries<Setup & { readonly command?: string }>({
+  "another entry of its directory has the same `rotated`": {
+    entries: [
+      { path: "job-*.log", rotated: "done/*" },
+      { path: "web-*.log", rotated: "done/*", topic: "other" },
+    ],
+  },
+  "`path` matches both directories": {
+    entries: [{ path: "**/*.log", rotated: "done/*" }],
+    command: "sleep 0.05; echo 2 > c9be.log; mv c9be.log done/",
+  },
+  "it is being compressed at the start": { command: `${MOVED}; gzip -c done/job-2.log > done/job-2.log.gz` },
+}))
+  test(`a job's log is shipped once if ${name}`, async (t) => {
+    const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log", ...setup });
+    await agent.runWhileStopped(command);
+    assert.deepEqual(agent.lines(), ["1", "2"]);
+    assert.deepEqual(agent.warnings(), []);
+  });
+
+for (const [rotated, end] of [
+  ["*/*.log", "chmod 600"],
+  ["*/*.gz", "gzip"],
+] as const)
+  test(`another entry's log stays with that entry after ${end}, although ${rotated} matches it`, async (t) => {
+    const agent = await start(t, {
+      entries: [
+        { path: "*.log", rotated },
+        { path: "pay/*.log", topic: "other" },
+      ],
+      before: "mkdir pay; echo 1 > job-1.log",
+    });
+    await agent.runWhileStopped(
+      `sleep 0.05; touch x; echo 2 > pay/job-2.log; sleep 0.05; ${end} pay/job-2.log`,
+    );
+    assert.deepEqual([agent.lines(), agent.lines("other")], [["1", "2"], ["2"]]);
+    assert.deepEqual(agent.warnings(), []);
+  });
+
+test("a job's log is a possible loss if it may also be a rotated file of another log", async (t) => {
+  const agent = await start(t, {
+    entries,
+    before: "mkdir done; echo 1 > job-20270108.log; echo 0 > job.log",
+  });
+  await agent.runWhileStopped(MOVED.replaceAll("job-2", "job-20270109"));
+  assert.deepEqual(agent.losses(), ["job-20270109.log unknown: gone before it was opened"]);
+});
+
+test("a job's log belongs to the deepest log directory above it", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "{*,a/*}.log", rotated: "**/done/*" }],
+    before: "mkdir -p a/done; echo 1 > job-1.log; touch a/app.log",
+  });
+  await agent.runWhileStopped(`sleep 0.05; touch x; cd a; ${MOVED}`);
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["a/job-2.log"]]);
+});
+
 test("a log's copy is no job's log, although the glob matches its name", async (t) => {
   const agent = await start(t, { entries, before: "mkdir done; echo 1 > app.log; touch app.7.log" });
   await agent.runWhileStopped("sleep 0.05; touch other; cp app.log done/app.1.log");
@@ -103,6 +162,10 @@ suite("a new file that `rotated` matches is not shipped", () => {
       entries: [{ path: "*.log", rotated: "done/*", excludePaths: ["/**/secret.log", "/**/job-3.log"] }],
       command:
         "echo x | tee secret.log > job-3.log; sleep 0.05; mv secret.log done/secret.1.log; mv job-3.log done/",
+    },
+    "if it is in an excluded directory": {
+      entries: [{ path: "**/*.log", rotated: "*/*.gz", excludePaths: ["/**/pay/**"] }],
+      command: "mkdir pay; echo x > pay/job-2.log; sleep 0.05; gzip pay/job-2.log",
     },
     "if it is outside the log's directory": {
       entries: [{ path: "a/*.log", rotated: "../done/*" }],

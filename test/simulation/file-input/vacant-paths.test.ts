@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation } from "./scenario.ts";
-import { ackAll, append, assertHolds, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
+import {
+  ackAll,
+  append,
+  assertHolds,
+  clockBack,
+  poll,
+  rotate,
+  shipped,
+  start,
+  stop,
+} from "./scenario-test.ts";
 import { report } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -137,12 +147,16 @@ test("the watermark waits for a rotated file whose path gets a new file during t
 test("a job's log that is moved to the directory of `rotated` while no agent runs is shipped", async () => {
   const log = "app-2.log";
   for (const end of ["stop", "crash"] as const)
-    for (const mode of [{}, { inotify: {} }]) {
+    for (const [mode, jumps] of [
+      [{}, []],
+      [{ inotify: {} }, []],
+      [{}, [clockBack]],
+    ] as const) {
       const { violation, losses, transcript } = await simulate({
         ...mode,
         rotated: "old/*",
         ops: [
-          ...[{ op: "append", log: "app-1.log" } as const, poll, ackAll, poll, poll, { op: end }],
+          ...[{ op: "append", log: "app-1.log" } as const, poll, ackAll, poll, poll, { op: end }, ...jumps],
           ...([
             { op: "append", log },
             { op: "rename", log, to: `old/${log}` },

@@ -20,15 +20,23 @@ import {
   type NamedFile,
   showsRename,
 } from "../../../files/times.ts";
+import { EXCLUDED } from "../discovery/owners.ts";
+import { isFuture } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
+import type { PathFacts } from "./findings.ts";
 import { NEW } from "./origins.ts";
 import { WAS_ACTIVE } from "./other-names.ts";
 
 const MAY_BE_OF_JOB: Classification = {
   kind: "ambiguous",
-  why: "the entry matches its name, but its name or its times don't show that it was moved from there",
+  why: "the entry matches its name, but it may be a copy or another program's file",
 };
+
+/** A new file, with the path that it would have had in the log directory. */
+interface JobFile extends NamedFile {
+  readonly logPath: string;
+}
 
 /**
  * Finds such logs among the new files below a log directory that `rotated` matches. That glob also matches copies, and files
@@ -39,82 +47,100 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   const { context, findings, options, paths, view } = search;
   if (context.entry.rotated === undefined) return;
   const slice = new TimeSlice(context.deps.clock);
+  const sinceMs = isFuture(options.searchedAtMs, context.deps.clock.wallMs()) ? 0 : options.searchedAtMs;
   const decided = new Set(
-    findings.candidates.flatMap(({ path, classification }) =>
-      classification?.kind === "ambiguous" ? [] : path,
-    ),
+    findings.candidates.flatMap((file) => (file.classification?.kind === "ambiguous" ? [] : file.path)),
   );
   const knownLogs = Map.groupBy(
     paths.values().filter(({ checkpoints }) => checkpoints.length > 0),
     ({ path }) => dirname(path),
   );
-  for (const logFolder of options.patternFolders) {
-    if (!hasChangedSince(logFolder, options.searchedAtMs)) continue;
+  const changed = [...options.patternFolders].filter((folder) => hasChangedSince(folder, sinceMs));
+  // A file belongs to the deepest log directory above it.
+  for (const logFolder of changed.sort((a, b) => b.length - a.length)) {
     const logs = knownLogs.get(logFolder) ?? [];
     const templates = new Set(logs.map(({ path }) => changingPartOf(path).template));
-    const reported = new Set(logs.flatMap((log) => log.checkpoints.flatMap(({ unclear }) => unclear ?? [])));
-    for (const listed of await recentFilesIn(logFolder, search)) {
+    for (const { checkpoints } of logs)
+      for (const path of checkpoints.flatMap((one) => one.unclear ?? [])) decided.add(path);
+    for (const listed of await filesCreatedSince(sinceMs, logFolder, search)) {
       if (slice.isOver) await slice.yieldTurn(options);
       const logPath = join(logFolder, basename(uncompressedPath(listed.path)));
-      if (decided.has(listed.path) || reported.has(listed.path) || !mayBeOfJob(listed, logPath, search))
-        continue;
+      if (decided.has(listed.path) || !context.matches(logPath)) continue;
+      decided.add(listed.path);
+      if (isLeftToOthers(listed, logPath, search)) continue;
       const file = view.stat(listed);
       if (file === undefined) findings.racedPaths.add(logPath);
-      if (file === undefined || !search.isNew(file)) continue;
-      const origin = isArchive(file)
-        ? await search.origins.of({ ...file, logPath, mayBeNew: true, mayBeUnrelated: false })
-        : NEW;
-      if (origin.kind === "changing") findings.racedPaths.add(logPath);
-      else if (templates.has(changingPartOf(logPath).template) && showsMove(file))
-        search.add({ ...file, logPath, origin, classification: WAS_ACTIVE });
-      else if (origin.kind !== "copy" && mayBeLost(file, logPath, search)) {
-        search.add({
-          ...file,
-          logPath: logs[0]?.path ?? logPath,
-          origin: NEW,
-          classification: MAY_BE_OF_JOB,
-        });
-        findings.missedLogs.push(logPath);
-      }
+      else if (search.isNew(file)) await shipOrReport({ ...file, logPath }, { logs, templates }, search);
     }
   }
 }
 
-/** The files below a log directory that `rotated` matches, except those that were created before the last search. */
-async function recentFilesIn(logFolder: string, { view, options }: CandidateSearch): Promise<ListedFile[]> {
+/** The files below a log directory that `rotated` matches. Without creation times, all of them. */
+async function filesCreatedSince(
+  sinceMs: number,
+  logFolder: string,
+  { view }: CandidateSearch,
+): Promise<ListedFile[]> {
   const { paths, folders } = await view.declared.matches(join(logFolder, "any"));
   const found: ListedFile[] = [];
   for (const folder of folders.values().filter((one) => one.startsWith(`${logFolder}/`)))
     for (const file of (await view.list(folder)).files) {
       const [, { path, birthtimeNs }] = file;
-      const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < options.searchedAtMs;
+      const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < sinceMs;
       if (!isOld && paths.has(path)) found.push(toListedFile(file));
     }
   return found;
 }
 
-function mayBeOfJob(file: ListedFile, logPath: string, search: CandidateSearch): boolean {
-  const { context, paths } = search;
-  if (search.isKnown(file) || paths.has(logPath) || !context.matches(logPath)) return false;
-  // `done/app.2.log` may be a copy of `app.log`, even if `app.1.log` is a log.
-  if (search.isRotatedName(logPath) || search.eventsCover(logPath)) return false;
-  return context.deps.owners.rotatingTo(file.path).every((entry) => entry === context.entry.path);
+/** Whether a checkpoint, an event, a glob or an archive's original accounts for the file, or it may be from another entry's directory. */
+function isLeftToOthers(file: ListedFile, logPath: string, search: CandidateSearch): boolean {
+  const { entry, deps } = search.context;
+  if (search.isKnown(file) || search.paths.has(logPath) || search.eventsCover(logPath)) return true;
+  const original = uncompressedPath(file.path);
+  if ((deps.owners.ownerOf(original) ?? EXCLUDED) !== EXCLUDED) return true;
+  if (original !== file.path && statOf(original) !== undefined) return true;
+  return deps.owners.rotatingTo(file.path).some((other) => dirname(other) !== dirname(entry.path));
 }
 
-/** A move in the kernel tick of the last write leaves no trace. */
+/** `logs` are the known logs of the file's log directory, and `templates` are those of their names. */
+async function shipOrReport(
+  file: JobFile,
+  { logs, templates }: { readonly logs: readonly PathFacts[]; readonly templates: ReadonlySet<string> },
+  search: CandidateSearch,
+): Promise<void> {
+  const { logPath, path } = file;
+  const origin = isArchive(file)
+    ? await search.origins.of({ ...file, mayBeNew: true, mayBeUnrelated: false })
+    : NEW;
+  if (origin.kind === "changing") return void search.findings.racedPaths.add(logPath);
+  const isLikeJob = templates.has(changingPartOf(logPath).template) && showsMove(file);
+  const isOfOtherLog = isNamedAfterExisting(logPath, search);
+  if (isLikeJob && !isOfOtherLog && !search.context.isForeign(uncompressedPath(path)))
+    search.add({ ...file, origin, classification: WAS_ACTIVE });
+  else if ((isLikeJob || !isOfOtherLog) && origin.kind !== "copy" && needsLossRecord(file, search)) {
+    // A known log's checkpoint remembers the ambiguous file.
+    search.add({ ...file, logPath: logs[0]?.path ?? logPath, origin: NEW, classification: MAY_BE_OF_JOB });
+    search.findings.missedLogs.push(logPath);
+  }
+}
+
+/** A move in the kernel tick of the last write leaves no trace. An archive shows only that it was made from a file. */
 function showsMove(file: NamedFile): boolean {
   return isArchive(file) ? keepsMtime(file.stats) : showsRename(file.stats) && !keepsMtime(file.stats);
 }
 
-/** False if the file is empty, is named after a log that still exists, or has a loss record already. */
-function mayBeLost(file: NamedFile, logPath: string, { context, options }: CandidateSearch): boolean {
+/** `done/app.2.log` may be a rotated file or a backup of `app.log`, even if `app.1.log` is a log. */
+function isNamedAfterExisting(logPath: string, search: CandidateSearch): boolean {
   const originals = [logPath, ...possibleFormerPaths(logPath), ...pathsBeforeBackup(logPath)];
-  if (file.stats.size === 0n || originals.some(statOf)) return false;
+  return search.isRotatedName(logPath) || originals.some((path) => statOf(path) !== undefined);
+}
+
+function needsLossRecord(file: JobFile, { context, options }: CandidateSearch): boolean {
+  const { logPath, stats } = file;
   const isReported = context.deps.checkpoints.newestLosses.some(
-    ({ path, noticedAtMs }) =>
-      path === logPath && noticedAtMs >= msOf(createdNs(file.stats)) - KERNEL_TICK_MS,
+    ({ path, noticedAtMs }) => path === logPath && noticedAtMs >= msOf(createdNs(stats)) - KERNEL_TICK_MS,
   );
   // An older file may have been shipped, and its checkpoint pruned.
   const isInWindow = options.blindWindowOf({ path: logPath, checkpoints: [], active: undefined });
-  return !isReported && isInWindow?.(file) === true;
+  return stats.size > 0n && !isReported && isInWindow?.(file) === true;
 }
