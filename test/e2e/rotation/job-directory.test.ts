@@ -89,6 +89,13 @@ for (const [name, command] of Object.entries({
     assert.deepEqual(agent.losses(), []);
   });
 
+test("an unseen job's log is no possible loss of each finished job", async (t) => {
+  const agent = await start(t, { entries, before: "mkdir done; echo 1 > alpha.log; echo 2 > beta.log" });
+  await agent.run("mv *.log done/");
+  await agent.runWhileStopped("sleep 0.05; echo 3 > gamma.log; sleep 0.05; mv gamma.log done/");
+  assert.deepEqual(agent.lostPaths(), ["gamma.log"]);
+});
+
 const MOVED = "sleep 0.05; echo 2 > job-2.log; sleep 0.05; mv job-2.log done/";
 
 for (const [name, { command = MOVED, ...setup }] of Object.entries<Setup & { readonly command?: string }>({
@@ -133,7 +140,7 @@ for (const [rotated, end] of [
 test("a job's log is a possible loss if it may also be a rotated file of another log", async (t) => {
   const agent = await start(t, {
     entries,
-    before: "mkdir done; echo 1 > job-20270108.log; echo 0 > job.log",
+    before: "mkdir done; echo 1 > job-20270108.log; echo 0 > job.log; sleep 0.1",
   });
   await agent.runWhileStopped(MOVED.replaceAll("job-2", "job-20270109"));
   assert.deepEqual(agent.losses(), ["job-20270109.log unknown: gone before it was opened"]);

@@ -17,8 +17,8 @@ export interface Findings {
   candidates: Candidate[];
   /** Streams that may have been followed at their path by files that are not shipped, with the paths of any candidates. */
   readonly missed: Map<Checkpoint, readonly string[]>;
-  /** Paths that may have had a file that the agent never saw, and that have no stream. */
-  readonly missedLogs: string[];
+  /** Files that may be the logs of unseen jobs, and are not shipped: the log's path, by the file's path. */
+  readonly missedJobs: Map<string, string>;
   /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */
   readonly racedPaths: Set<string>;
   /** The searched paths that have compressed files. */

@@ -440,8 +440,8 @@ export class MissedFiles {
 
   /** The new files near the log that nothing accounts for. With `rotated`, they must match it or be named like the log. */
   async #unknownFiles(history: History): Promise<readonly NamedFile[]> {
-    const { view, context } = this.#search;
-    const { path, checkpoints, target } = history;
+    const { view, context, findings } = this.#search;
+    const { path, checkpoints, target, active } = history;
     const folders = new Set([...(await view.foldersFor(path, checkpoints)), dirname(target ?? path)]);
     const declared = (await view.declared.matches(path)).paths;
     const mayBeOfLog = (file: NamedFile) =>
@@ -452,6 +452,8 @@ export class MissedFiles {
     for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
     return files.filter(
       (file) =>
+        // Such a file has its own possible loss. It must not be one of each finished job too.
+        !(active === undefined && findings.missedJobs.has(file.path)) &&
         !this.#isOfOtherLog(file, history) &&
         !checkpoints.some((one) => isArchiveOfMoved(file, one)) &&
         mayBeOfLog(file) &&

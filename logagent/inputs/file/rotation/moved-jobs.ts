@@ -120,7 +120,7 @@ async function shipOrReport(
   else if ((isLikeJob || !isOfOtherLog) && origin.kind !== "copy" && needsLossRecord(file, search)) {
     // A known log's checkpoint remembers the ambiguous file.
     search.add({ ...file, logPath: logs[0]?.path ?? logPath, origin: NEW, classification: MAY_BE_OF_JOB });
-    search.findings.missedLogs.push(logPath);
+    search.findings.missedJobs.set(path, logPath);
   }
 }
 

@@ -127,8 +127,8 @@ export class NameEvidence {
   }
 
   /** Call this after the scan's last stat, and before it opens a file. */
-  planned({ candidates, scanResults, racedPaths, missedLogs }: Findings, folders: ReadonlySet<string>): void {
-    for (const path of missedLogs) this.#report(path);
+  planned({ candidates, scanResults, racedPaths, missedJobs }: Findings, folders: ReadonlySet<string>): void {
+    for (const path of missedJobs.values()) this.#report(path);
     this.#containers.examine(folders);
     for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();

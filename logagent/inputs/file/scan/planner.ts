@@ -448,7 +448,7 @@ function noFindings(): Findings {
     scanResults: new Map(),
     candidates: [],
     missed: new Map(),
-    missedLogs: [],
+    missedJobs: new Map(),
     racedPaths: new Set(),
     archivedPaths: new Set(),
   };
