@@ -5,6 +5,7 @@ import {
   isNamedAfter,
   unambiguousActivePaths,
   uncompressedPath,
+  withoutInnerCounter,
 } from "../../../../base/patterns/rotated-names.ts";
 import { type DeclaredMatches, rotatedMatcher } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -83,16 +84,20 @@ export class DeclaredFiles {
   /** `pay.log.1` belongs to `pay.log`, whichever glob matches it. */
   #isNamedAfterOtherLog(path: string, logPath: string): boolean {
     const { checkpoints, owners } = this.#context.deps;
-    const names = unambiguousActivePaths(path).map((original) => basename(original));
+    const plain = uncompressedPath(path);
+    // logrotate's `extension` makes `pay.1.log`, but a log may also have such a name of its own.
+    const mayBeOwn = basename(plain) === basename(logPath) || isNamedAfter(path, { log: logPath });
+    const inner = mayBeOwn ? undefined : withoutInnerCounter(plain);
+    const names = unambiguousActivePaths(path)
+      .concat(inner ?? [])
+      .map((original) => basename(original));
     if (names.length === 0 || names.includes(basename(logPath))) return false;
     const logs = () => [...owners.entries, ...[...checkpoints.all()].map((checkpoint) => checkpoint.path)];
     const logNames = this.#logNames ?? new Set(logs().map((log) => basename(log)));
     this.#logNames = logNames;
     const isLog = (sibling: string) => this.#context.isForeign(sibling) || statOf(sibling) !== undefined;
     // `gzip` keeps its input until it has finished, so a file without the compression extension proves nothing.
-    const siblings = names
-      .map((name) => join(dirname(logPath), name))
-      .filter((one) => one !== uncompressedPath(path));
+    const siblings = names.map((name) => join(dirname(logPath), name)).filter((one) => one !== plain);
     return names.some((name) => logNames.has(name)) || siblings.some(isLog);
   }
 
