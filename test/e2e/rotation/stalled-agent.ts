@@ -29,6 +29,8 @@ export interface Setup {
   readonly held?: HeldFiles;
   readonly owedSinceMs?: TailDeps["owedSinceMs"];
   readonly openFilesMax?: number;
+  /** The agent has no inotify. */
+  readonly isPolled?: boolean;
 }
 
 export async function start(
@@ -40,12 +42,13 @@ export async function start(
     stopGoal = () => undefined,
     held,
     owedSinceMs,
+    isPolled = false,
     ...limits
   }: Setup = {},
 ) {
   const fixture = await SourceFixture.open(limits);
   const watcher = new Watcher(fixture);
-  await watcher.open();
+  if (!isPolled) await watcher.open();
   const ignore = () => undefined;
   const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
   // Files have the kernel's times.

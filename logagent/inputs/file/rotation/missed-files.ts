@@ -102,6 +102,9 @@ export class MissedFiles {
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
+  readonly #isUncollectedLog = memoize(
+    (path: string) => statOf(path) !== undefined || this.#search.context.isExcluded(path),
+  );
   readonly #behindLinks = new Set<NamedFile>();
   /** The paths of the suspects that are taken for other logs' files. */
   #explained: ReadonlySet<string> = new Set();
@@ -197,12 +200,7 @@ export class MissedFiles {
    */
   async #claimArchive(file: NamedFile, { path: logPath, checkpoints }: PathFacts): Promise<boolean> {
     const search = this.#search;
-    const hasArchiveMtime = (checkpoint: Checkpoint) => {
-      // The checkpoint of an open file may not know of its last write yet.
-      const original = fileOfPlace(search.places.get(checkpoint));
-      const writtenAtMs = original ? Math.ceil(msOf(original.stats.mtimeNs)) : checkpoint.writtenAtMs;
-      return writtenAtMs !== undefined && hasMtimeOf(file.stats, { writtenAtMs });
-    };
+    const hasArchiveMtime = (checkpoint: Checkpoint) => this.#hasMtimeOfStream(file, checkpoint);
     if (!isArchive(file) || !checkpoints.some(hasArchiveMtime)) return false;
     // Another archive, or a file with the next number, may be the log's next file, even if its times don't show that.
     const { template } = changingPartOf(file.path);
@@ -213,6 +211,13 @@ export class MissedFiles {
     if (origin.kind !== "copy" || !hasArchiveMtime(origin.checkpoint)) return false;
     search.add({ ...file, logPath, origin, classification: undefined });
     return true;
+  }
+
+  #hasMtimeOfStream(archive: NamedFile, checkpoint: Checkpoint): boolean {
+    // The checkpoint of an open file may not know of its last write yet.
+    const original = fileOfPlace(this.#search.places.get(checkpoint));
+    const writtenAtMs = original ? Math.ceil(msOf(original.stats.mtimeNs)) : checkpoint.writtenAtMs;
+    return writtenAtMs !== undefined && hasMtimeOf(archive.stats, { writtenAtMs });
   }
 
   /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events will report. */
@@ -398,9 +403,10 @@ export class MissedFiles {
    * when it left the path, so every file that was created before then would seem to fit in between.
    */
   #wasCompressedAtRotation({ path, last, active }: History): boolean {
-    const archive = this.#candidates
-      .get(path)
-      ?.find((one) => one.origin.kind === "copy" && one.origin.checkpoint === last && isArchive(one));
+    // The archive of a file that is open and shipped is not read, so it has no origin.
+    const isOfLast = (file: Candidate) =>
+      file.origin.kind === "copy" ? file.origin.checkpoint === last : this.#hasMtimeOfStream(file, last);
+    const archive = this.#candidates.get(path)?.find((file) => isArchive(file) && isOfLast(file));
     return (
       archive !== undefined &&
       active !== undefined &&
@@ -493,6 +499,9 @@ export class MissedFiles {
     ];
     const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
+    // The entry may not collect that log.
+    const mayBeOwn = target !== undefined || beside === logPath || isNamedAfter(path, { log: logPath });
+    if (!mayBeOwn && likelyActivePaths(beside).some(this.#isUncollectedLog)) return true;
     // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
     const isOfLaterJob = active === undefined && !wasAtPath(last) && !hasStem(path, logPath);
     const mayBeOfUnknownLog = isOfLaterJob || differsOnlyInStem(path, history);
@@ -616,8 +625,8 @@ function isArchiveOfOtherLog(path: string, { path: logPath, target, isNamingKnow
   if (dirname(path) === dirname(logPath))
     return hasAppendedCounter(uncompressedPath(path)) && !hasStem(path, logPath);
   // Someone may have saved this log as `incident-20270101.log`.
-  return unambiguousActiveNames(basename(uncompressedPath(path))).some(
-    (log) => basename(path).startsWith(log) || statOf(join(dirname(logPath), log)) !== undefined,
+  return unambiguousActiveNames(basename(uncompressedPath(path))).some((log) =>
+    basename(path).startsWith(log),
   );
 }
 

@@ -1,0 +1,43 @@
+// logrotate rotates a whole directory, but the entry collects only some of its logs.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { start } from "./stalled-agent.ts";
+
+const write = (n: number) =>
+  `echo ${n} >> app.log; echo secret ${n} >> app-debug.log; echo secret ${n} >> db.log; sleep 0.03`;
+const rotate = "logrotate --force --state /dev/null conf; sleep 0.03";
+const excludePaths = ["/**/app-debug.log", "/**/db.log"];
+
+for (const [options, entry] of [
+  ["create; extension .log; compress", { path: "app.log" }],
+  ["create; extension .log; compress; olddir old", { path: "app.log" }],
+  ["create; extension .log; compress; olddir old", { path: "app.log", rotated: "old/*" }],
+  ["create; extension .log; compress; olddir old", { path: "*.log", rotated: "old/*", excludePaths }],
+  ["copytruncate; extension .log; olddir old", { path: "app.log", rotated: "old/*" }],
+  ["nocreate; extension .log; olddir old", { path: "*.log", excludePaths }],
+  ["nocreate; olddir old", { path: "*.log", excludePaths }],
+  ["nocreate; compress; olddir old", { path: "*.log", excludePaths }],
+] as const)
+  test(`with ${options}, ${JSON.stringify(entry)} neither ships nor reports the other logs after a stop`, async (t) => {
+    const conf = `$PWD/*.log {; rotate 4; ${options}; }`.replaceAll("; ", "\n");
+    const agent = await start(t, {
+      entries: [entry],
+      before: `mkdir old; echo "${conf}" > conf; touch quiet.log; ${write(1)}`,
+    });
+    await agent.run(rotate);
+    await agent.run(write(2), { polls: 20 });
+    await agent.runWhileStopped(`sleep 0.03; ${write(3)}; ${rotate}; ${write(4)}`);
+    assert.deepEqual(agent.lines(), ["1", "2", "3", "4"]);
+    assert.deepEqual(agent.warnings(), []);
+  });
+
+for (const isPolled of [false, true])
+  test(`the log that logrotate has just created beside a compressed one raises no alarm${isPolled ? ", without inotify" : ""}`, async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "app.log" }],
+      isPolled,
+      before: `printf "$PWD/*.log {\nrotate 4\ncreate\ncompress\n}\n" > conf; echo x > access.log; ${write(1)}`,
+    });
+    await agent.run(rotate, { polls: 20 });
+    assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+  });
