@@ -96,6 +96,41 @@ test("an unseen job's log is no possible loss of each finished job", async (t) =
   assert.deepEqual(agent.lostPaths(), ["gamma.log"]);
 });
 
+for (const [rotated, to] of [
+  ["done/*", "done/NAME-20270109"],
+  ["done/*", "done/NAME.1"],
+  ["done/*", "done/NAME.ok"],
+  ["*.ok", "NAME.ok"],
+] as const)
+  test(`a job's log that is renamed to ${to} during a stop is shipped, or reported if its name is new`, async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "*.log", rotated }],
+      before: "mkdir done; echo 1 > job-1.log",
+    });
+    const job = (name: string) =>
+      `echo ${name} > ${name}; sleep 0.05; mv ${name} ${to.replace("NAME", name)}`;
+    await agent.runWhileStopped(`sleep 0.05; ${job("job-2.log")}; ${job("c9be.log")}`);
+    assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", "job-2.log"], ["c9be.log"]]);
+  });
+
+test("a job's log that is moved out of its directory during a stop is a possible loss", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "a/*.log", rotated: "../done/*" }],
+    before: "mkdir a done; echo 1 > a/job-1.log",
+  });
+  await agent.runWhileStopped("sleep 0.05; echo 2 > a/job-2.log; sleep 0.05; mv a/job-2.log done/");
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["a/job-2.log"]]);
+});
+
+test("a program that writes only to dated names causes no loss, although `rotated` matches them", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "*.log", rotated: "*.log.*" }],
+    before: "echo 1 > app.log",
+  });
+  await agent.runWhileStopped("sleep 0.05; echo x > web.log.20270109");
+  assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+});
+
 const MOVED = "sleep 0.05; echo 2 > job-2.log; sleep 0.05; mv job-2.log done/";
 
 for (const [name, { command = MOVED, ...setup }] of Object.entries<Setup & { readonly command?: string }>({

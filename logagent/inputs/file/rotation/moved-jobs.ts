@@ -1,5 +1,5 @@
-// A job's log may be moved to `done/` under its own name. If it came and went unseen, nothing is left at its path, and no rotated
-// name leads to that path.
+// A job's log may be moved to `done/`, or get a suffix such as `.ok`. If it came and went unseen, nothing is left at its path, and
+// only the entry's `rotated` glob leads to it.
 
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
@@ -39,9 +39,9 @@ interface JobFile extends NamedFile {
 }
 
 /**
- * Finds such logs among the new files below a log directory that `rotated` matches. That glob also matches copies, and files
- * that were moved from elsewhere. So a file is shipped only if it is named like a known log, and its times show a move. Any other
- * is a possible loss.
+ * Finds such logs among the new files that `rotated` matches. That glob also matches copies, and files that were moved from
+ * elsewhere. So a file is shipped only if it is within the log's directory, is named like a known log, and its times show a move.
+ * Any other is a possible loss.
  */
 export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   const { context, findings, options, paths, view } = search;
@@ -64,8 +64,8 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
       for (const path of checkpoints.flatMap((one) => one.unclear ?? [])) decided.add(path);
     for (const listed of await filesCreatedSince(sinceMs, logFolder, search)) {
       if (slice.isOver) await slice.yieldTurn(options);
-      const logPath = join(logFolder, basename(uncompressedPath(listed.path)));
-      if (decided.has(listed.path) || !context.matches(logPath)) continue;
+      const logPath = decided.has(listed.path) ? undefined : logPathOf(listed, logFolder, search);
+      if (logPath === undefined) continue;
       decided.add(listed.path);
       if (isLeftToOthers(listed, logPath, search)) continue;
       const file = view.stat(listed);
@@ -75,15 +75,19 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   }
 }
 
-/** The files below a log directory that `rotated` matches. Without creation times, all of them. */
+/** The files that `rotated` matches, and that may be from a log directory. Without creation times, also the older ones. */
 async function filesCreatedSince(
   sinceMs: number,
   logFolder: string,
-  { view }: CandidateSearch,
+  { view, context }: CandidateSearch,
 ): Promise<ListedFile[]> {
   const { paths, folders } = await view.declared.matches(join(logFolder, "any"));
+  // Several log directories may share one outside them, and several hosts may share one on another file system.
+  const mayGetLogs = (folder: string) =>
+    isWithin(folder, logFolder) ||
+    (logFolder === dirname(context.entry.path) && statOf(folder)?.dev === statOf(logFolder)?.dev);
   const found: ListedFile[] = [];
-  for (const folder of folders.values().filter((one) => one.startsWith(`${logFolder}/`)))
+  for (const folder of folders.values().filter(mayGetLogs))
     for (const file of (await view.list(folder)).files) {
       const [, { path, birthtimeNs }] = file;
       const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < sinceMs;
@@ -92,13 +96,30 @@ async function filesCreatedSince(
   return found;
 }
 
+function isWithin(path: string, folder: string): boolean {
+  return `${path}/`.startsWith(`${folder}/`);
+}
+
+/** The file's name in the log directory, if need be without its suffix. Undefined unless that path is the entry's. */
+function logPathOf(
+  { path }: ListedFile,
+  logFolder: string,
+  { context }: CandidateSearch,
+): string | undefined {
+  const beside = join(logFolder, basename(uncompressedPath(path)));
+  const logPath = [beside, ...possibleFormerPaths(beside)].find(
+    (one) => context.matches(one) || context.isForeign(one),
+  );
+  return logPath !== undefined && context.matches(logPath) ? logPath : undefined;
+}
+
 /** Whether a checkpoint, an event, a glob or an archive's original accounts for the file, or it may be from another entry's directory. */
 function isLeftToOthers(file: ListedFile, logPath: string, search: CandidateSearch): boolean {
   const { entry, deps } = search.context;
   if (search.isKnown(file) || search.paths.has(logPath) || search.eventsCover(logPath)) return true;
   const original = uncompressedPath(file.path);
   if ((deps.owners.ownerOf(original) ?? EXCLUDED) !== EXCLUDED) return true;
-  if (original !== file.path && statOf(original) !== undefined) return true;
+  if ([logPath, original].some((path) => path !== file.path && statOf(path) !== undefined)) return true;
   return deps.owners.rotatingTo(file.path).some((other) => dirname(other) !== dirname(entry.path));
 }
 
@@ -109,14 +130,16 @@ async function shipOrReport(
   search: CandidateSearch,
 ): Promise<void> {
   const { logPath, path } = file;
+  // Some programs write only to names with a suffix, and the entry doesn't select those.
+  if (dirname(path) === dirname(logPath) && !showsMove(file)) return;
   const origin = isArchive(file)
     ? await search.origins.of({ ...file, mayBeNew: true, mayBeUnrelated: false })
     : NEW;
   if (origin.kind === "changing") return void search.findings.racedPaths.add(logPath);
   const isLikeJob = templates.has(changingPartOf(logPath).template) && showsMove(file);
   const isOfOtherLog = isNamedAfterExisting(logPath, search);
-  if (isLikeJob && !isOfOtherLog && !search.context.isForeign(uncompressedPath(path)))
-    search.add({ ...file, origin, classification: WAS_ACTIVE });
+  const mayShip = isWithin(path, dirname(logPath)) && !search.context.isForeign(uncompressedPath(path));
+  if (isLikeJob && !isOfOtherLog && mayShip) search.add({ ...file, origin, classification: WAS_ACTIVE });
   else if ((isLikeJob || !isOfOtherLog) && origin.kind !== "copy" && needsLossRecord(file, search)) {
     // A known log's checkpoint remembers the ambiguous file.
     search.add({ ...file, logPath: logs[0]?.path ?? logPath, origin: NEW, classification: MAY_BE_OF_JOB });
@@ -131,7 +154,7 @@ function showsMove(file: NamedFile): boolean {
 
 /** `done/app.2.log` may be a rotated file or a backup of `app.log`, even if `app.1.log` is a log. */
 function isNamedAfterExisting(logPath: string, search: CandidateSearch): boolean {
-  const originals = [logPath, ...possibleFormerPaths(logPath), ...pathsBeforeBackup(logPath)];
+  const originals = [...possibleFormerPaths(logPath), ...pathsBeforeBackup(logPath)];
   return search.isRotatedName(logPath) || originals.some((path) => statOf(path) !== undefined);
 }
 
