@@ -2,8 +2,7 @@ import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
-import type { StatusLoss } from "../../../conf/diagnostics/agent-status.ts";
-import { type AgentStatus, STATUS_WORST_TASKS_MAX } from "../../../conf/diagnostics/agent-status.ts";
+import type { AgentStatus, StatusLoss } from "../../../conf/diagnostics/agent-status.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
@@ -151,7 +150,7 @@ function notShown({ status, tasks = [], list }: AgentReport): string {
       ? `Healthy tasks are not shown: the store no longer has revision ${status?.config.applied}.\n`
       : "",
     unknown > 0
-      ? `The state of ${counted(unknown, "task")} is unknown: a status lists at most the ${STATUS_WORST_TASKS_MAX} worst tasks.\n`
+      ? `The state of ${counted(unknown, "task")} is unknown: a status has room only for the worst tasks.\n`
       : "",
     "For the stats and problems of every task, see /tasks on the agent's HTTP endpoint.\n",
   ].join("");

@@ -205,7 +205,7 @@ suite("logctl agents AGENT", () => {
       keyValue("/logagent/a/status", status, 8),
     ]);
     assert.deepEqual([tasks[1]?.state, tasks[1]?.bytesBehind], ["unknown", undefined]);
-    assert.match(page, /^The state of 1 task is unknown: a status lists at most the 20 worst tasks\.$/m);
+    assert.match(page, /^The state of 1 task is unknown: a status has room only for the worst tasks\.$/m);
   });
 
   test("shows the entries of an agent that is not running", async () => {
