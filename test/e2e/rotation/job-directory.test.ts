@@ -181,6 +181,36 @@ test("a job's log is a possible loss if it may also be a rotated file of another
   assert.deepEqual(agent.losses(), ["job-20270109.log unknown: gone before it was opened"]);
 });
 
+test("a job's log is shipped although an earlier file at its path in done/ was reported", async (t) => {
+  const agent = await start(t, { entries, before: "mkdir done; echo 1 > job-1.log" });
+  await agent.runWhileStopped("sleep 0.05; touch other; cp job-1.log done/job-2.log");
+  await agent.runWhileStopped(MOVED);
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", "2"], ["job-2.log"]]);
+});
+
+test("a catch-all entry gets a job's log only if the job's entry doesn't ship it", async (t) => {
+  const agent = await start(t, {
+    entries: [...entries, { path: "**/*.log", topic: "other" }],
+    before: "mkdir done; echo 1 > job-1.log",
+  });
+  await agent.runWhileStopped(`${MOVED}; echo 3 > c9be.log; sleep 0.05; mv c9be.log done/`);
+  assert.deepEqual(
+    [agent.lines().toSorted(), agent.lines("other"), agent.losses()],
+    [["1", "2", "3"], ["3"], []],
+  );
+});
+
+test("the archives of an uncollected subdirectory are no job's logs", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "*.log", rotated: "**/*.gz" }],
+    before: "mkdir nginx; echo 1 > job-1.log",
+  });
+  await agent.runWhileStopped(
+    "sleep 0.05; touch x; cd nginx; echo x | tee db.log > db.log.1; sleep 0.05; gzip db.log.1",
+  );
+  assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+});
+
 test("a job's log belongs to the deepest log directory above it", async (t) => {
   const agent = await start(t, {
     entries: [{ path: "{*,a/*}.log", rotated: "**/done/*" }],
@@ -208,6 +238,13 @@ suite("a new file that `rotated` matches is not shipped", () => {
     "if it is in an excluded directory": {
       entries: [{ path: "**/*.log", rotated: "*/*.gz", excludePaths: ["/**/pay/**"] }],
       command: "mkdir pay; echo x > pay/job-2.log; sleep 0.05; gzip pay/job-2.log",
+    },
+    "if it only accompanies a log": {
+      command: "echo x > job-2.log.json; sleep 0.05; mv job-2.log.json done/",
+    },
+    "if it is in a subdirectory that only a wildcard matches": {
+      entries: [{ path: "*.log", rotated: "**/*.gz" }],
+      command: "mkdir pay; echo x > pay/job-2.log.1; sleep 0.05; gzip pay/job-2.log.1",
     },
     "if it is outside the log's directory": {
       entries: [{ path: "a/*.log", rotated: "../done/*" }],

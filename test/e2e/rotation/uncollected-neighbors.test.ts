@@ -41,3 +41,35 @@ for (const isPolled of [false, true])
     await agent.run(rotate, { polls: 20 });
     assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
   });
+
+const twoRotations = (first: string, second: string) =>
+  `sleep 0.05; ${first}; echo 2 > current.log; sleep 0.05; ${second}; sleep 0.05; echo 3 > current.log`;
+
+test("`rotated` ships previous.1.log, although previous.log is beside the log", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "current.log", rotated: "previous*" }],
+    before: "echo 0 > current.log",
+  });
+  const shift =
+    "mv previous.1.log previous.2.log; mv previous.log previous.1.log; mv current.log previous.log";
+  await agent.runWhileStopped(
+    twoRotations(
+      "mv current.log previous.1.log; echo 1 > current.log; sleep 0.05; mv current.log previous.log",
+      shift,
+    ),
+  );
+  assert.deepEqual(agent.lines(), ["0", "1", "2", "3"]);
+});
+
+for (const [name, before] of Object.entries({
+  "a directory": "mkdir app.log",
+  "a link to the log": "ln -s current.log app.log",
+}))
+  test(`an unseen file that is saved as app.1.log is a possible loss if app.log is ${name}`, async (t) => {
+    const agent = await start(t, {
+      entries: [{ path: "current.log" }],
+      before: `echo 1 > current.log; ${before}`,
+    });
+    await agent.runWhileStopped(twoRotations("mv current.log current.log.1", "mv current.log app.1.log"));
+    assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", "3"], ["current.log"]]);
+  });

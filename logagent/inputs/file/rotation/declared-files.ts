@@ -3,12 +3,12 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import {
   isNamedAfter,
+  likelyActivePaths,
   unambiguousActivePaths,
   uncompressedPath,
-  withoutInnerCounter,
 } from "../../../../base/patterns/rotated-names.ts";
 import { type DeclaredMatches, rotatedMatcher } from "../../../files/glob-walk.ts";
-import { statOf } from "../../../files/stat.ts";
+import { hasFile, statOf } from "../../../files/stat.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** Log paths by their {@link stemOf}. A directory of jobs has thousands, so no file is compared with each. */
@@ -63,6 +63,7 @@ export class DeclaredFiles {
       const hasSuffix = unambiguousActivePaths(uncompressedPath(path)).length > 0;
       return !hasSuffix && isNamedAfter(path, { log: logPath }) ? "shared" : "other";
     }
+    if (isNamedAfterNeighbor(path, logPath, this.#context)) return "other";
     const rivals = this.#rivals(path, logPath);
     const isRival = (log: string) => log !== logPath && log !== path;
     const hasRival = (logs: LogsByStem) => logs.values().some((alike) => alike.some(isRival));
@@ -84,20 +85,16 @@ export class DeclaredFiles {
   /** `pay.log.1` belongs to `pay.log`, whichever glob matches it. */
   #isNamedAfterOtherLog(path: string, logPath: string): boolean {
     const { checkpoints, owners } = this.#context.deps;
-    const plain = uncompressedPath(path);
-    // logrotate's `extension` makes `pay.1.log`, but a log may also have such a name of its own.
-    const mayBeOwn = basename(plain) === basename(logPath) || isNamedAfter(path, { log: logPath });
-    const inner = mayBeOwn ? undefined : withoutInnerCounter(plain);
-    const names = unambiguousActivePaths(path)
-      .concat(inner ?? [])
-      .map((original) => basename(original));
+    const names = unambiguousActivePaths(path).map((original) => basename(original));
     if (names.length === 0 || names.includes(basename(logPath))) return false;
     const logs = () => [...owners.entries, ...[...checkpoints.all()].map((checkpoint) => checkpoint.path)];
     const logNames = this.#logNames ?? new Set(logs().map((log) => basename(log)));
     this.#logNames = logNames;
     const isLog = (sibling: string) => this.#context.isForeign(sibling) || statOf(sibling) !== undefined;
     // `gzip` keeps its input until it has finished, so a file without the compression extension proves nothing.
-    const siblings = names.map((name) => join(dirname(logPath), name)).filter((one) => one !== plain);
+    const siblings = names
+      .map((name) => join(dirname(logPath), name))
+      .filter((one) => one !== uncompressedPath(path));
     return names.some((name) => logNames.has(name)) || siblings.some(isLog);
   }
 
@@ -123,6 +120,21 @@ export class DeclaredFiles {
   #logsOf(entry: string): ReadonlySet<string> {
     return new Set(Array.from(this.#context.deps.checkpoints.ofEntry(entry), ({ path }) => path));
   }
+}
+
+/** Whether a file is named like a rotated file of a log beside `logPath` that the entry doesn't collect, as `old/debug.1.log` is. */
+export function isNamedAfterNeighbor(path: string, logPath: string, context: SourceContext): boolean {
+  const { entry, deps } = context;
+  const beside = join(dirname(logPath), basename(uncompressedPath(path)));
+  if (beside === logPath || isNamedAfter(path, { log: logPath })) return false;
+  return likelyActivePaths(beside).some((neighbor) => {
+    // The log's own first rotated file may be `previous.log`.
+    if (deps.owners.rotatingTo(neighbor).includes(entry.path)) return false;
+    const stats = statOf(neighbor);
+    if (stats === undefined) return context.isExcluded(neighbor);
+    if (!stats.isFile() || hasFile(logPath, stats)) return false;
+    return !deps.registry.checkpointsOf(stats).some((one) => one.entry === entry.path);
+  });
 }
 
 /** Whether a file's name contains the log's name, without its extension, as whole words. */

@@ -36,7 +36,7 @@ import { isFuture, isSince, lastAtPathMs, successorsOwedFromMs, wasAtPath } from
 import { isIdle, UNOBSERVED_MAX_MS } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, isNear, mayBeUnrelated } from "./classify.ts";
-import { hasStem } from "./declared-files.ts";
+import { hasStem, isNamedAfterNeighbor } from "./declared-files.ts";
 import {
   type Candidate,
   headBeforeWindow,
@@ -102,9 +102,6 @@ export class MissedFiles {
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
-  readonly #isUncollectedLog = memoize(
-    (path: string) => statOf(path) !== undefined || this.#search.context.isExcluded(path),
-  );
   readonly #behindLinks = new Set<NamedFile>();
   /** The paths of the suspects that are taken for other logs' files. */
   #explained: ReadonlySet<string> = new Set();
@@ -499,9 +496,7 @@ export class MissedFiles {
     ];
     const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
-    // The entry may not collect that log.
-    const mayBeOwn = target !== undefined || beside === logPath || isNamedAfter(path, { log: logPath });
-    if (!mayBeOwn && likelyActivePaths(beside).some(this.#isUncollectedLog)) return true;
+    if (target === undefined && isNamedAfterNeighbor(path, logPath, this.#search.context)) return true;
     // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
     const isOfLaterJob = active === undefined && !wasAtPath(last) && !hasStem(path, logPath);
     const mayBeOfUnknownLog = isOfLaterJob || differsOnlyInStem(path, history);

@@ -1,15 +1,19 @@
 // A job's log may be moved to `done/`, or get a suffix such as `.ok`. If it came and went unseen, nothing is left at its path, and
 // only the entry's `rotated` glob leads to it.
 
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   changingPartOf,
+  likelyActivePaths,
   pathsBeforeBackup,
   possibleFormerPaths,
+  unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { hasChangedSince, type ListedFile, toListedFile } from "../../../files/directory-cache.ts";
+import type { DeclaredMatches } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
   createdNs,
@@ -24,7 +28,6 @@ import { EXCLUDED } from "../discovery/owners.ts";
 import { isFuture } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
-import type { PathFacts } from "./findings.ts";
 import { NEW } from "./origins.ts";
 import { WAS_ACTIVE } from "./other-names.ts";
 
@@ -33,6 +36,9 @@ const MAY_BE_OF_JOB: Classification = {
   why: "the entry matches its name, but it may be a copy or another program's file",
 };
 
+/** Any other extension marks a file that accompanies the log, such as `job-7.log.md5`. */
+const END_MARK = /\.(?:ok|done|finished|completed?|failed)$/;
+
 /** A new file, with the path that it would have had in the log directory. */
 interface JobFile extends NamedFile {
   readonly logPath: string;
@@ -40,7 +46,7 @@ interface JobFile extends NamedFile {
 
 /**
  * Finds such logs among the new files that `rotated` matches. That glob also matches copies, and files that were moved from
- * elsewhere. So a file is shipped only if it is within the log's directory, is named like a known log, and its times show a move.
+ * elsewhere. So a file is shipped only if it is in the expected directory, is named like a known log, and its times show a move.
  * Any other is a possible loss.
  */
 export async function findMovedJobs(search: CandidateSearch): Promise<void> {
@@ -52,17 +58,17 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
     findings.candidates.flatMap((file) => (file.classification?.kind === "ambiguous" ? [] : file.path)),
   );
   const knownLogs = Map.groupBy(
-    paths.values().filter(({ checkpoints }) => checkpoints.length > 0),
-    ({ path }) => dirname(path),
+    paths.keys().filter((path) => paths.get(path)?.checkpoints.length),
+    dirname,
   );
+  const filesOf = declaredFilesSince(sinceMs, search);
   const changed = [...options.patternFolders].filter((folder) => hasChangedSince(folder, sinceMs));
   // A file belongs to the deepest log directory above it.
   for (const logFolder of changed.sort((a, b) => b.length - a.length)) {
+    if (slice.isOver) await slice.yieldTurn(options);
     const logs = knownLogs.get(logFolder) ?? [];
-    const templates = new Set(logs.map(({ path }) => changingPartOf(path).template));
-    for (const { checkpoints } of logs)
-      for (const path of checkpoints.flatMap((one) => one.unclear ?? [])) decided.add(path);
-    for (const listed of await filesCreatedSince(sinceMs, logFolder, search)) {
+    const templates = new Set(logs.map((path) => changingPartOf(path).template));
+    for (const listed of await filesOf(logFolder)) {
       if (slice.isOver) await slice.yieldTurn(options);
       const logPath = decided.has(listed.path) ? undefined : logPathOf(listed, logFolder, search);
       if (logPath === undefined) continue;
@@ -70,30 +76,43 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
       if (isLeftToOthers(listed, logPath, search)) continue;
       const file = view.stat(listed);
       if (file === undefined) findings.racedPaths.add(logPath);
-      else if (search.isNew(file)) await shipOrReport({ ...file, logPath }, { logs, templates }, search);
+      else if (search.isNew(file)) await add({ ...file, logPath }, { templates, knownLog: logs[0] }, search);
     }
   }
 }
 
-/** The files that `rotated` matches, and that may be from a log directory. Without creation times, also the older ones. */
-async function filesCreatedSince(
+/** Lists the files that `rotated` matches, and that may be from a log directory. Without creation times, also the older ones. */
+function declaredFilesSince(
   sinceMs: number,
-  logFolder: string,
   { view, context }: CandidateSearch,
-): Promise<ListedFile[]> {
-  const { paths, folders } = await view.declared.matches(join(logFolder, "any"));
-  // Several log directories may share one outside them, and several hosts may share one on another file system.
-  const mayGetLogs = (folder: string) =>
-    isWithin(folder, logFolder) ||
-    (logFolder === dirname(context.entry.path) && statOf(folder)?.dev === statOf(logFolder)?.dev);
-  const found: ListedFile[] = [];
-  for (const folder of folders.values().filter(mayGetLogs))
-    for (const file of (await view.list(folder)).files) {
-      const [, { path, birthtimeNs }] = file;
-      const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < sinceMs;
-      if (!isOld && paths.has(path)) found.push(toListedFile(file));
-    }
-  return found;
+): (logFolder: string) => Promise<readonly ListedFile[]> {
+  // Thousands of log directories may have the same matches.
+  const byAncestor = memoize(({ folders }: DeclaredMatches) => {
+    const index = new Map<string, string[]>();
+    for (const folder of folders)
+      for (let above = folder; above !== "/"; above = dirname(above))
+        index.getOrInsert(above, []).push(folder);
+    return index;
+  });
+  return async (logFolder) => {
+    // The glob is relative to a log's directory, so any name will do.
+    const matches = await view.declared.matches(join(logFolder, "any"));
+    // Several log directories may share one outside them, and several hosts may share one on another file system.
+    const folders =
+      logFolder === dirname(context.entry.path)
+        ? [...matches.folders].filter(
+            (one) => isWithin(one, logFolder) || statOf(one)?.dev === statOf(logFolder)?.dev,
+          )
+        : (byAncestor(matches).get(logFolder) ?? []);
+    const found: ListedFile[] = [];
+    for (const folder of folders)
+      for (const file of (await view.list(folder)).files) {
+        const [, { path, birthtimeNs }] = file;
+        const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < sinceMs;
+        if (!isOld && matches.paths.has(path)) found.push(toListedFile(file));
+      }
+    return found;
+  };
 }
 
 function isWithin(path: string, folder: string): boolean {
@@ -107,44 +126,76 @@ function logPathOf(
   { context }: CandidateSearch,
 ): string | undefined {
   const beside = join(logFolder, basename(uncompressedPath(path)));
-  const logPath = [beside, ...possibleFormerPaths(beside)].find(
+  // An `olddir` outside has the rotated files of other directories too.
+  if (!isWithin(path, logFolder) && likelyActivePaths(beside).length > 0) return undefined;
+  const logPath = [beside, ...withoutSuffix(beside)].find(
     (one) => context.matches(one) || context.isForeign(one),
   );
   return logPath !== undefined && context.matches(logPath) ? logPath : undefined;
 }
 
-/** Whether a checkpoint, an event, a glob or an archive's original accounts for the file, or it may be from another entry's directory. */
+function withoutSuffix(path: string): readonly string[] {
+  return END_MARK.test(path) ? [path.replace(END_MARK, "")] : unambiguousActivePaths(path);
+}
+
+/** Whether a checkpoint, an event, another file or an entry accounts for the file. */
 function isLeftToOthers(file: ListedFile, logPath: string, search: CandidateSearch): boolean {
   const { entry, deps } = search.context;
   if (search.isKnown(file) || search.paths.has(logPath) || search.eventsCover(logPath)) return true;
-  const original = uncompressedPath(file.path);
-  if ((deps.owners.ownerOf(original) ?? EXCLUDED) !== EXCLUDED) return true;
-  if ([logPath, original].some((path) => path !== file.path && statOf(path) !== undefined)) return true;
+  const plain = uncompressedPath(file.path);
+  const originals = [logPath, plain, plain.replace(END_MARK, "")];
+  // In a subdirectory with logs of its own, it is a rotated file of one of those.
+  if (dirname(plain) !== dirname(logPath)) originals.push(...likelyActivePaths(plain));
+  if (originals.some((path) => path !== file.path && statOf(path) !== undefined)) return true;
+  // A catch-all entry matches both paths, and must not take the log past its own entry's rules.
+  const owner = deps.owners.ownerOf(plain) ?? EXCLUDED;
+  if (owner === entry.path || (owner !== EXCLUDED && !deps.owners.matchesAnyAlias(owner, logPath)))
+    return true;
   return deps.owners.rotatingTo(file.path).some((other) => dirname(other) !== dirname(entry.path));
 }
 
-/** `logs` are the known logs of the file's log directory, and `templates` are those of their names. */
-async function shipOrReport(
+/** `templates` are those of the names of the known logs in the file's log directory, and `knownLog` is one of these logs. */
+async function add(
   file: JobFile,
-  { logs, templates }: { readonly logs: readonly PathFacts[]; readonly templates: ReadonlySet<string> },
+  { templates, knownLog }: { readonly templates: ReadonlySet<string>; readonly knownLog: string | undefined },
   search: CandidateSearch,
 ): Promise<void> {
   const { logPath, path } = file;
-  // Some programs write only to names with a suffix, and the entry doesn't select those.
-  if (dirname(path) === dirname(logPath) && !showsMove(file)) return;
+  const verdict = verdictOn(file, templates, search);
+  if (verdict === "ignore") return;
   const origin = isArchive(file)
     ? await search.origins.of({ ...file, mayBeNew: true, mayBeUnrelated: false })
     : NEW;
-  if (origin.kind === "changing") return void search.findings.racedPaths.add(logPath);
-  const isLikeJob = templates.has(changingPartOf(logPath).template) && showsMove(file);
-  const isOfOtherLog = isNamedAfterExisting(logPath, search);
-  const mayShip = isWithin(path, dirname(logPath)) && !search.context.isForeign(uncompressedPath(path));
-  if (isLikeJob && !isOfOtherLog && mayShip) search.add({ ...file, origin, classification: WAS_ACTIVE });
-  else if ((isLikeJob || !isOfOtherLog) && origin.kind !== "copy" && needsLossRecord(file, search)) {
+  if (origin.kind === "changing") search.findings.racedPaths.add(logPath);
+  else if (verdict === "ship") search.add({ ...file, origin, classification: WAS_ACTIVE });
+  else if (origin.kind !== "copy" && needsLossRecord(file, search)) {
     // A known log's checkpoint remembers the ambiguous file.
-    search.add({ ...file, logPath: logs[0]?.path ?? logPath, origin: NEW, classification: MAY_BE_OF_JOB });
+    search.add({ ...file, logPath: knownLog ?? logPath, origin: NEW, classification: MAY_BE_OF_JOB });
     search.findings.missedJobs.set(path, logPath);
   }
+}
+
+function verdictOn(
+  file: JobFile,
+  templates: ReadonlySet<string>,
+  search: CandidateSearch,
+): "ship" | "report" | "ignore" {
+  const { logPath, path } = file;
+  const { entry, deps } = search.context;
+  // Some programs write only to names with a suffix, and the entry doesn't select those.
+  if (dirname(path) === dirname(logPath) && !showsMove(file)) return "ignore";
+  const owner = deps.owners.ownerOf(uncompressedPath(path));
+  const isLikeJob = templates.has(changingPartOf(logPath).template) && showsMove(file);
+  const mayBeRotated = isNamedAfterExisting(logPath, search);
+  if (isLikeJob && !mayBeRotated && owner !== EXCLUDED && isInNamedFolder(file, entry.rotated)) return "ship";
+  const isLeftToCatchAll = owner !== undefined && owner !== EXCLUDED;
+  return isLeftToCatchAll || (mayBeRotated && !isLikeJob) ? "ignore" : "report";
+}
+
+/** Whether the file is in the log's directory, or in a subdirectory that the glob names. A wildcard may match another program's. */
+function isInNamedFolder({ path, logPath }: JobFile, rotated = ""): boolean {
+  const [below = ""] = relative(dirname(logPath), dirname(path)).split("/");
+  return below === "" || (below !== ".." && rotated.split("/").includes(below));
 }
 
 /** A move in the kernel tick of the last write leaves no trace. An archive shows only that it was made from a file. */
