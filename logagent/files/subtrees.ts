@@ -24,6 +24,6 @@ export class Subtrees {
   }
 }
 
-function isAtOrBelow(path: string, root: string): boolean {
+export function isAtOrBelow(path: string, root: string): boolean {
   return (path.length === root.length || path[root.length] === "/" || root === "/") && path.startsWith(root);
 }

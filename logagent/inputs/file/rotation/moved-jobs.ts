@@ -15,6 +15,7 @@ import {
 import { hasChangedSince, type ListedFile, toListedFile } from "../../../files/directory-cache.ts";
 import type { DeclaredMatches } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
+import { isAtOrBelow } from "../../../files/subtrees.ts";
 import {
   createdNs,
   isArchive,
@@ -101,7 +102,7 @@ function declaredFilesSince(
     const folders =
       logFolder === dirname(context.entry.path)
         ? [...matches.folders].filter(
-            (one) => isWithin(one, logFolder) || statOf(one)?.dev === statOf(logFolder)?.dev,
+            (one) => isAtOrBelow(one, logFolder) || statOf(one)?.dev === statOf(logFolder)?.dev,
           )
         : (byAncestor(matches).get(logFolder) ?? []);
     const found: ListedFile[] = [];
@@ -115,10 +116,6 @@ function declaredFilesSince(
   };
 }
 
-function isWithin(path: string, folder: string): boolean {
-  return `${path}/`.startsWith(`${folder}/`);
-}
-
 /** The file's name in the log directory, if need be without its suffix. Undefined unless that path is the entry's. */
 function logPathOf(
   { path }: ListedFile,
@@ -127,7 +124,7 @@ function logPathOf(
 ): string | undefined {
   const beside = join(logFolder, basename(uncompressedPath(path)));
   // An `olddir` outside has the rotated files of other directories too.
-  if (!isWithin(path, logFolder) && likelyActivePaths(beside).length > 0) return undefined;
+  if (!isAtOrBelow(path, logFolder) && likelyActivePaths(beside).length > 0) return undefined;
   const logPath = [beside, ...withoutSuffix(beside)].find(
     (one) => context.matches(one) || context.isForeign(one),
   );
