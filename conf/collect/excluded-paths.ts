@@ -2,9 +2,12 @@ import { compileGlob, type Glob, matcherIn, matchesAny } from "../../base/patter
 import { ARCHIVE_FOLDER, unambiguousActiveNames } from "../../base/patterns/rotated-names.ts";
 import type { Entry } from "./entry.ts";
 
+/** What editors and scripts append to a file's name for its last or next version. */
+const VERSION_MARK = /(?:~|\.(?:bak|orig|new|tmp))$/;
+
 /** A matcher for an entry's `excludePaths`. */
 export interface ExcludedPaths {
-  /** Whether the file is excluded, by its current name or its name before rotation. */
+  /** Whether the file is excluded, by its current name, its name before rotation, or the name of the file that it is a version of. */
   has(path: string): boolean;
   /** Whether everything below this folder is excluded. */
   hasAllIn(folder: string): boolean;
@@ -40,7 +43,10 @@ export function excludedPaths({
       const isMoved = (log: string) =>
         log.includes(".") && name.startsWith(log) && matchesAbove?.(log) === true;
       const isExcluded = (log: string) => matches?.(log) === true || isMoved(log);
-      return matches?.(name) === true || unambiguousActiveNames(name).some(isExcluded);
+      const hasName = (one: string) =>
+        matches?.(one) === true || unambiguousActiveNames(one).some(isExcluded);
+      const original = name.replace(VERSION_MARK, "");
+      return hasName(name) || (original !== name && hasName(original));
     },
     hasAllIn: (path) => matchesAny(wholeFolders, path),
   };

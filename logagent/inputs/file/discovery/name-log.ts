@@ -16,14 +16,18 @@ import type { Hint, NameHint } from "./hints.ts";
 export const TRACKED_FILES_MAX = 16_384;
 const RENAMED_FOLDERS_MAX = 256;
 
+/** `sed -i` and `perl -i` write a file's next version under such a name. */
+const EDITED_COPY = /^(?:sed|XX)[A-Za-z0-9]{6}$/;
+
 /** Such a file is no log, even if a wide glob matches it. Keep the list in docs/reference/losses.md the same. */
 const TEMPORARY_NAMES = [
   // Vim and nano. Vim tests a directory with 4913, and adds 123 while the name is taken.
   /^\..*\.sw[a-px]x?$|^(?:4913|5036|5159)$|~$/,
   // Emacs and GNOME's editors.
   /^\.#|^#.*#$|^\.goutputstream-/,
-  // `sed -i`, `perl -i` and rsync.
-  /^(?:sed|XX|\..+\.)[A-Za-z0-9]{6}$/,
+  EDITED_COPY,
+  // rsync.
+  /^\..+\.[A-Za-z0-9]{6}$/,
   // Atomic writes, locks and sockets.
   /^\.tmp|\.(?:tmp|temp|new|lock|lck|pid|sock|socket)$/,
   // mktemp, Python's tempfile and SQLite.
@@ -394,4 +398,8 @@ export class NameLog {
 export function isTemporaryName(path: string): boolean {
   const name = basename(path);
   return TEMPORARY_NAMES.some((pattern) => pattern.test(name));
+}
+
+export function isEditedCopyName(path: string): boolean {
+  return EDITED_COPY.test(basename(path));
 }

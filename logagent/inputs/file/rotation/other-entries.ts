@@ -14,6 +14,7 @@ import { hasFile, statOf } from "../../../files/stat.ts";
 import { createdNs, hasMtimeOf, isArchive, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
+import { isEditedCopyName } from "../discovery/name-log.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import { blindSinceMs, isCreatedSince, mayHideTruncation } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
@@ -63,7 +64,7 @@ export function foreignOriginOf(
   const mayBeUnseen = (log: string) =>
     mayWait(file, inDoubt(COPY_WAIT_MS, context), context) && isInBlindWindow(file, log, context);
   if (logs.some(mayBeUnseen)) return isArchive(file) ? CHANGING : MAY_BE_COPY;
-  if (mayBeNextTarget(file, context)) return MAY_BE_COPY;
+  if (mayBeNextTarget(file, context) || mayBeEditedCopy(file, context)) return MAY_BE_COPY;
   const streams = foreignStreamsOf(file, context);
   if (streams.length === 0) return own;
   return (
@@ -76,8 +77,17 @@ export function mayBeOfOtherEntry(file: NamedFile, context: SourceContext): bool
   return (
     context.deps.owners.logsBehindCatchAll(file.path).length > 0 ||
     mayBeNextTarget(file, context) ||
+    mayBeEditedCopy(file, context) ||
     foreignStreamsOf(file, context).length > 0
   );
+}
+
+/** Its name doesn't tell which file it will replace. That may be an excluded log, or one that another entry redacts. */
+function mayBeEditedCopy(file: NamedFile, context: SourceContext): boolean {
+  const { entry, deps } = context;
+  const hasOtherRules = (entry.excludePaths ?? []).length > 0 || deps.owners.entryCount > 1;
+  if (!hasOtherRules || !isEditedCopyName(file.path) || !basename(entry.path).startsWith("*")) return false;
+  return isWithin(appearedAtMs(file), inDoubt(COPY_WAIT_MS, context), context);
 }
 
 /** A program creates its next file first, and then switches its symlink. */
