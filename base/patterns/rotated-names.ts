@@ -12,6 +12,7 @@ const SUFFIXES = new RegExp(
 const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 /** What people add to the name of a copy, before its extension. */
 const BACKUP_WORD = /[._ -](?:backup|bak|copy|orig|saved?)(?:[._ -]?\d[\d._-]*)?(?=\.[A-Za-z]+$)/i;
+const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 const SEPARATORS = "._-";
 /** A name up to the last extension that has a suffix: `a.log` in `a.log.Mon`. */
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
@@ -73,6 +74,10 @@ interface CountedPath {
 
 export function isCompressedName(path: string): boolean {
   return COMPRESSED.test(path);
+}
+
+export function isTarball(path: string): boolean {
+  return TARBALL.test(path);
 }
 
 /** svlogd and s6-log give a rotated file the same name whether or not their processor has compressed it. */

@@ -73,3 +73,49 @@ for (const [name, before] of Object.entries({
     await agent.runWhileStopped(twoRotations("mv current.log current.log.1", "mv current.log app.1.log"));
     assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", "3"], ["current.log"]]);
   });
+
+for (const [entry, first, second, isShipped] of [
+  [
+    { path: "*.log", rotated: "*.*.log", excludePaths: ["/**/*.?.log"] },
+    "current.2.log",
+    "current.1.log",
+    true,
+  ],
+  [
+    { path: "**/*.log", rotated: "done/*", excludePaths: ["/**/done/"] },
+    "done/current.1.log",
+    "done/current.2.log",
+    false,
+  ],
+  [
+    { path: "*.log", rotated: "*-*.log", excludePaths: ["/**/*-*.log"] },
+    "current-ab.log",
+    "current-cd.log",
+    false,
+  ],
+  [
+    { path: "current*", rotated: "current-*", excludePaths: ["/**/*.txt"] },
+    "current-a.txt",
+    "current-b.txt",
+    false,
+  ],
+] as const)
+  test(`the excluded ${second} that \`rotated\` matches is ${isShipped ? "shipped" : "a possible loss"}`, async (t) => {
+    const agent = await start(t, {
+      entries: [{ ...entry, excludePaths: [...entry.excludePaths] }],
+      before: "mkdir done; echo 1 > current.log",
+    });
+    await agent.runWhileStopped(twoRotations(`mv current.log ${first}`, `mv current.log ${second}`));
+    await agent.runWhileStopped("touch other");
+    const expected = isShipped ? [["1", "2", "3"], []] : [["1", "3"], ["current.log"]];
+    assert.deepEqual([agent.lines(), agent.lostPaths()], expected);
+  });
+
+test("an excluded log is not shipped, although it is named like a rotated file and `rotated` matches it", async (t) => {
+  const entries = [{ path: "*.log", rotated: "redis-*.log", excludePaths: ["/**/redis-6380.log"] }];
+  const agent = await start(t, { entries, before: "echo 1 > redis.log" });
+  await agent.runWhileStopped(
+    "sleep 0.05; mv redis.log redis-1.log; echo 2 > redis.log; echo secret > redis-6380.log",
+  );
+  assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+});

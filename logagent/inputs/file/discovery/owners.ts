@@ -186,6 +186,11 @@ export class PathOwners {
     return [...this.#order.values()].flatMap(({ config, isElsewhere }) => (isElsewhere ? config : []));
   }
 
+  /** Whether the entry's `excludePaths` match a file, even if its `path` does not. */
+  excludes(entry: string, path: string): boolean {
+    return this.#order.get(entry)?.excluded?.has(path) === true;
+  }
+
   /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
   excludesLess({ path, excludePaths = [] }: OwnerConfig): boolean {
     const now = this.#order.get(path)?.excludePaths ?? [];

@@ -4,6 +4,7 @@ import {
   changingPartOf,
   isCompressedName,
   isNamedAfter,
+  isTarball,
   mayHideCompression,
   parseRotatedName,
   unambiguousActivePaths,
@@ -11,7 +12,7 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressed } from "../../../files/decompress.ts";
 import type { ListedFile } from "../../../files/directory-cache.ts";
-import { beginsWithHash, contentOf } from "../../../files/hash.ts";
+import { beginsWithHash, contentOf, FINGERPRINT_BYTES } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
 import {
@@ -504,6 +505,7 @@ export class CandidateSearch {
   ): readonly Classification[] {
     const { path: logPath, active } = facts;
     const isCyclicWriter = this.#isCyclicWriter(facts);
+    const hasLongHead = active !== undefined && headBeforeWindow(active).length >= FINGERPRINT_BYTES;
     const candidates = files.map((file) => ({
       stats: file.stats,
       name: this.#placedName(file, logPath),
@@ -512,6 +514,7 @@ export class CandidateSearch {
       isCompressed: isArchive(file),
       startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
       isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
+      isBackup: isTarball(file.path) && hasLongHead && this.#hasOnlyGrown(facts, file),
     }));
     return classify(candidates, {
       knownNames: known.map((file) => this.#placedName(file, logPath)),
@@ -523,18 +526,25 @@ export class CandidateSearch {
     });
   }
 
-  #isUnrelatedToActive(file: Traced, { active }: PathFacts): boolean {
-    if (
-      active?.checkpoint === undefined ||
-      !isCreatedSince(file, lastAtPathMs(active.checkpoint), this.context.deps.clock.wallMs())
-    )
-      return false;
-    const fingerprint = headBeforeWindow(active);
+  #isUnrelatedToActive(file: Traced, facts: PathFacts): boolean {
+    const { active } = facts;
     return (
-      this.#startsWith(file, fingerprint) === false &&
-      this.context.startsWith(active.place, fingerprint) === true &&
+      active !== undefined &&
+      this.#startsWith(file, headBeforeWindow(active)) === false &&
+      this.#hasOnlyGrown(facts, file) &&
       // The fingerprint may have grown beyond the copy's end.
       !isCopyOfActive(file, active.place, this.context)
+    );
+  }
+
+  /** Whether the active file was at its path before this file was created, and still starts as it did then. */
+  #hasOnlyGrown({ active }: PathFacts, file: NamedFile): boolean {
+    if (active?.checkpoint === undefined) return false;
+    const head = headBeforeWindow(active);
+    return (
+      head.length > 0 &&
+      isCreatedSince(file, lastAtPathMs(active.checkpoint), this.context.deps.clock.wallMs()) &&
+      this.context.startsWith(active.place, head) === true
     );
   }
 

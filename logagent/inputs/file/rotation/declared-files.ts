@@ -10,6 +10,7 @@ import {
 import { type DeclaredMatches, rotatedMatcher } from "../../../files/glob-walk.ts";
 import { hasFile, statOf } from "../../../files/stat.ts";
 import type { SourceContext } from "../task/context.ts";
+import { isNeverLog, isOtherOutput, otherTypeOf } from "./file-types.ts";
 
 /** Log paths by their {@link stemOf}. A directory of jobs has thousands, so no file is compared with each. */
 type LogsByStem = ReadonlyMap<string, readonly string[]>;
@@ -42,17 +43,21 @@ export class DeclaredFiles {
     return this.#match(this.#context.entry.rotated, logPath);
   }
 
-  /** The matched files that are certainly the log's. */
-  async filesOf(logPath: string): Promise<readonly string[]> {
+  /** The matched files that no other log can claim. A `doubtful` one is the log's only if its name or its bytes show that. */
+  async filesOf(logPath: string): Promise<Partial<Record<"rotated" | "doubtful", readonly string[]>>> {
     const matches = await this.matches(logPath);
-    if (matches.paths.size === 0) return [];
+    if (matches.paths.size === 0) return {};
     // Thousands of directories may each have an `out.log`. No file's name tells such logs apart.
     const alike = this.#ownRivals(logPath)?.get(stemOf(logPath)) ?? [];
-    if (alike.some((log) => log !== logPath && !matches.paths.has(log))) return [];
+    if (alike.some((log) => log !== logPath && !matches.paths.has(log))) return {};
     const paths = this.#hasFixedName(logPath)
       ? matches.paths
       : (this.#filesByStem(matches).get(stemOf(logPath)) ?? []);
-    return [...paths].filter((path) => this.ownerOf(path, logPath) === "own");
+    const own = [...paths].filter((path) => this.ownerOf(path, logPath) === "own");
+    const hasLogName = (path: string) =>
+      otherTypeOf(path, [logPath]) === undefined && formerNames(path).includes(basename(logPath));
+    const named = own.filter(hasLogName);
+    return Object.groupBy(own, (path) => (this.#isDoubtful(path, logPath, named) ? "doubtful" : "rotated"));
   }
 
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
@@ -75,6 +80,19 @@ export class DeclaredFiles {
     const matchLength = hasStem(path, logPath) ? stemOf(logPath).length : 0;
     if (matchLength === bestOfRivals) return "shared";
     return matchLength > bestOfRivals ? "own" : "other";
+  }
+
+  /** `done/*` also matches a job's `job-7.env` and `job-7.csv`. `named` has the matches that have kept the log's name. */
+  #isDoubtful(path: string, logPath: string, named: readonly string[]): boolean {
+    const { entry, deps } = this.#context;
+    if (this.#context.isExcluded(path)) return true;
+    const type = otherTypeOf(path, [logPath, entry.rotated ?? ""]);
+    if (type === undefined) return false;
+    if (isNeverLog(type) || (named.length > 0 && isOtherOutput(type, logPath, named))) return true;
+    // An exclusion of `*.gz` or of the directory may only be meant for `path`.
+    const excludes = (one: string) => deps.owners.excludes(entry.path, one);
+    const isFolderExcluded = excludes(join(dirname(path), basename(logPath)));
+    return !isFolderExcluded && excludes(uncompressedPath(path));
   }
 
   /** A wildcard in the entry's file name may also match logs that the agent has not seen yet. */
@@ -135,6 +153,11 @@ export function isNamedAfterNeighbor(path: string, logPath: string, context: Sou
     if (!stats.isFile() || hasFile(logPath, stats)) return false;
     return !deps.registry.checkpointsOf(stats).some((one) => one.entry === entry.path);
   });
+}
+
+function formerNames(path: string): readonly string[] {
+  const name = basename(uncompressedPath(path));
+  return [name, ...likelyActivePaths(name)];
 }
 
 /** Whether a file's name contains the log's name, without its extension, as whole words. */

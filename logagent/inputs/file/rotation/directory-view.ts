@@ -7,6 +7,7 @@ import {
   changingPartOf,
   isCompressedName,
   isDate,
+  isTarball,
   keysOfLog,
   keysOfRotated,
   parseRotatedName,
@@ -16,6 +17,7 @@ import {
 import {
   type DirectoryListing,
   type Folders,
+  folderMtimeNs,
   foldersToSearch,
   type ListedFile,
   NO_DIRECTORY,
@@ -23,7 +25,7 @@ import {
 } from "../../../files/directory-cache.ts";
 import { findInode } from "../../../files/locate.ts";
 import { statOf } from "../../../files/stat.ts";
-import { fileKeyOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
 import {
   type Checkpoint,
   type FileIdentity,
@@ -49,6 +51,10 @@ interface NameIndex {
   readonly logsOfVanished: ReadonlySet<string>;
 }
 
+/** The names of the files that `rotated` matches. No file is shipped for an unsuffixed name. */
+const DECLARED = { suffix: "old", wildcard: "*", template: "*", isAppended: true, isDeclared: true };
+const UNSUFFIXED = { suffix: "", wildcard: "*", template: "", isAppended: false };
+
 /** Tasks share a directory's listing, and so its index. The cost is then entries + files, not entries × files. */
 const indexes = new WeakMap<DirectoryListing, Promise<NameIndex>>();
 /** The files of a listing by name template. Few directories need this index. */
@@ -64,12 +70,19 @@ export class DirectoryView {
     this.foldersFor(path, [...this.#context.deps.checkpoints.ofPath(path)]),
   );
 
+  readonly #changedAtMs = memoize((folder: string) => msOf(folderMtimeNs(folder) ?? 0n));
+
   /** With `isShared`, a listing may have begun before the view was made. A search can't use that. */
   constructor(context: SourceContext, options: Abortable, { isShared = false } = {}) {
     const { folders } = context.deps.scans;
     this.list = memoize((folder: string) => (isShared ? folders.listShared(folder) : folders.list(folder)));
     this.#context = context;
     this.declared = new DeclaredFiles(context, options);
+  }
+
+  /** Whether a name was added to or removed from a directory at or after this time. A later change is left to the next search. */
+  hasChangedSince(folder: string, sinceMs: number): boolean {
+    return this.#changedAtMs(folder) >= sinceMs;
   }
 
   /** The directories that may have rotated files of a path. */
@@ -109,7 +122,10 @@ export class DirectoryView {
     { path, checkpoints, active }: PathFacts,
     otherNames: readonly string[],
   ): Promise<readonly NameMatch[]> {
-    const found = (await this.declared.filesOf(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
+    const { rotated = [], doubtful = [] } = await this.declared.filesOf(path);
+    const named = (name: Omit<RotatedName, "original">) => (file: string) =>
+      matchOf(file, { ...name, original: basename(path) }) ?? [];
+    const found = rotated.flatMap(named(DECLARED));
     for (const log of [path, ...otherNames])
       found.push(...(await this.#withKeys(log, keysOfLog(log), checkpoints)));
     const target = this.#context.deps.scans.mounts.linkTarget(path);
@@ -123,6 +139,8 @@ export class DirectoryView {
       const switched = (names.find(({ suffix }) => isDate(suffix)) ?? names[0])?.wildcard ?? [];
       found.push(...(await this.#withKeys(target, [basename(target), switched].flat(), checkpoints)));
     }
+    // A tarball can't be compared with the log.
+    found.push(...doubtful.filter((one) => !isTarball(one)).flatMap(named(UNSUFFIXED)));
     return [...Map.groupBy(found, ({ identity }) => fileKeyOf(identity)).values()].flatMap((same) =>
       same.slice(0, 1),
     );
@@ -149,20 +167,6 @@ export class DirectoryView {
     const group = () =>
       Map.groupBy(listing.files.entries().map(toListedFile), ({ path }) => changingPartOf(path).template);
     return templateIndexes.getOrInsertComputed(listing, group).get(template) ?? [];
-  }
-
-  #asDeclared(path: string, logPath: string): NameMatch | undefined {
-    const stats = statOf(path);
-    if (stats?.isFile() !== true) return undefined;
-    const name = {
-      original: basename(logPath),
-      suffix: "old",
-      wildcard: "*",
-      template: "*",
-      isAppended: true,
-      isDeclared: true,
-    };
-    return { path, identity: identityOf(stats), name };
   }
 
   async #withKeys(
@@ -194,6 +198,11 @@ export class DirectoryView {
     const owner = owners.known(owners.ownerOf(path) ?? "");
     return this.#context.isForeign(path) && (owner === undefined || !owners.matchesAnyAlias(owner, log));
   }
+}
+
+function matchOf(path: string, name: RotatedName): NameMatch | undefined {
+  const stats = statOf(path);
+  return stats?.isFile() === true ? { path, identity: identityOf(stats), name } : undefined;
 }
 
 /** `app2-20261121.log` belongs to `app2.log` if that exists, not to `app.log`. `all` has the names in the file's directory. */

@@ -37,6 +37,7 @@ import { isIdle, UNOBSERVED_MAX_MS } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, isNear, mayBeUnrelated } from "./classify.ts";
 import { hasStem, isNamedAfterNeighbor } from "./declared-files.ts";
+import { isOtherOutput, otherTypeOf } from "./file-types.ts";
 import {
   type Candidate,
   headBeforeWindow,
@@ -59,8 +60,6 @@ const PATH_BYTES_MAX = 4_096;
 const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 /** Services write such files when they start or rotate their log. Docker saves a container's config beside its log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
-/** What a program writes beside its log. Rotation rarely gives a log such an extension in place of its own. */
-const OTHER_OUTPUT = /\.(?:err|out|[ct]sv|(?:nd)?jsonl?|xml|html|ya?ml|sql|dump|pdf|xlsx)$/;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
@@ -210,6 +209,15 @@ export class MissedFiles {
     return true;
   }
 
+  /** The archive of a file that is open and shipped is not read, so only its mtime tells. */
+  #isArchiveOf(file: Candidate, checkpoint: Checkpoint): boolean {
+    const { origin } = file;
+    if (!isArchive(file)) return false;
+    return origin.kind === "copy"
+      ? origin.checkpoint === checkpoint
+      : this.#hasMtimeOfStream(file, checkpoint);
+  }
+
   #hasMtimeOfStream(archive: NamedFile, checkpoint: Checkpoint): boolean {
     // The checkpoint of an open file may not know of its last write yet.
     const original = fileOfPlace(this.#search.places.get(checkpoint));
@@ -273,7 +281,9 @@ export class MissedFiles {
     const lastPath = pathOfPlace(places.get(last));
     const target = context.deps.scans.mounts.linkTarget(path);
     const isDangling = active === undefined && target !== undefined;
-    const rotated = candidates.filter((one) => isRotated(one) || one.origin.kind === "copy");
+    const rotated = candidates.filter(
+      (one) => isRotated(one) || one.origin.kind === "copy" || this.#isArchiveOf(one, last),
+    );
     const names = [lastPath ?? [], rotated.map((one) => one.path)].flat();
     return {
       ...facts,
@@ -348,7 +358,7 @@ export class MissedFiles {
     if (active !== undefined && active.place.stats.mtimeNs < file.stats.mtimeNs) return false;
     const head = active && headBeforeWindow(active);
     return head === undefined || head.length === 0
-      ? !isNamingKnown && !isOtherOutput(file, history)
+      ? !isNamingKnown && !hasOtherType(file, history)
       : this.#search.context.startsWith(file, head) === true;
   }
 
@@ -362,7 +372,7 @@ export class MissedFiles {
     if (target === undefined && this.#search.eventsCover(history.path)) return false;
     if (this.#isVacatedCounter(history, file) && !isNamedAlike(file, history)) return false;
     // A person may rename a log to any name.
-    if (isOtherOutput(file, history) && (isCompressedName(path) || !wasRenamed(stats))) return false;
+    if (hasOtherType(file, history) && (isCompressedName(path) || !wasRenamed(stats))) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const mayHideRename =
       isCompressedName(path) ||
@@ -400,10 +410,7 @@ export class MissedFiles {
    * when it left the path, so every file that was created before then would seem to fit in between.
    */
   #wasCompressedAtRotation({ path, last, active }: History): boolean {
-    // The archive of a file that is open and shipped is not read, so it has no origin.
-    const isOfLast = (file: Candidate) =>
-      file.origin.kind === "copy" ? file.origin.checkpoint === last : this.#hasMtimeOfStream(file, last);
-    const archive = this.#candidates.get(path)?.find((file) => isArchive(file) && isOfLast(file));
+    const archive = this.#candidates.get(path)?.find((file) => this.#isArchiveOf(file, last));
     return (
       archive !== undefined &&
       active !== undefined &&
@@ -447,10 +454,11 @@ export class MissedFiles {
     const { path, checkpoints, target, active } = history;
     const folders = new Set([...(await view.foldersFor(path, checkpoints)), dirname(target ?? path)]);
     const declared = (await view.declared.matches(path)).paths;
-    const mayBeOfLog = (file: NamedFile) =>
-      declared.has(file.path)
-        ? view.declared.ownerOf(file.path, path) !== "other"
-        : context.entry.rotated === undefined || isNamedAlike(file, history);
+    const mayBeOfLog = (file: NamedFile) => {
+      if (!declared.has(file.path)) return context.entry.rotated === undefined || isNamedAlike(file, history);
+      const owner = view.declared.ownerOf(file.path, path);
+      return context.isExcluded(file.path) ? owner === "own" : owner !== "other";
+    };
     const files: NamedFile[] = [];
     for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
     return files.filter(
@@ -511,6 +519,10 @@ export class MissedFiles {
     const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
     const isOfOtherEntry = (log: string) => context.isForeign(log) && context.deps.checkpoints.hasPath(log);
+    // An exclusion may only be meant to keep `path` from matching the rotated files.
+    const mayBeOwn = (path: string) =>
+      !context.isForeign(path) ||
+      (context.isExcluded(path) && context.deps.owners.rotatingTo(path).includes(context.entry.path));
     const isNamedAfterOtherLog = (path: string) =>
       unambiguousActivePaths(path).some(
         (log) =>
@@ -527,9 +539,7 @@ export class MissedFiles {
         .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
         // The file was created after this scan matched the glob, and the next one ships it.
         .filter(({ path }) => !context.matches(path))
-        .filter(
-          ({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isNamedAfterOtherLog(path),
-        )
+        .filter(({ path }) => !STATE_FILE.test(path) && mayBeOwn(path) && !isNamedAfterOtherLog(path))
         .take(NEW_FILES_MAX)
         .flatMap((file) => [view.stat(file) ?? []].flat())
         .toArray()
@@ -648,12 +658,10 @@ function hasVacatedName({ path }: NamedFile, { path: log, paths }: History): boo
   return basename(path) !== basename(log) && paths.includes(`${path}.1`);
 }
 
-/** Whether it has the extension of another kind of file than the log: `report-20270101.csv` or `report.err` beside `report.log`. */
-function isOtherOutput({ path }: NamedFile, { paths, target }: History): boolean {
-  const [extension] = OTHER_OUTPUT.exec(uncompressedPath(path)) ?? [];
-  return (
-    extension !== undefined && target === undefined && !paths.some((one) => basename(one).includes(extension))
-  );
+/** Whether it is another kind of file than the log: `report-20270101.csv` or `report.log.1.md5` beside `report.log`. */
+function hasOtherType({ path }: NamedFile, { path: log, paths, target }: History): boolean {
+  const type = otherTypeOf(path, paths);
+  return type !== undefined && target === undefined && isOtherOutput(type, log, paths);
 }
 
 /** Rotation tools add a number or a date. People add `.bak`. */

@@ -10,6 +10,7 @@ import {
   isDate,
   isNamedAfter,
   isOnlyDate,
+  isTarball,
   type RotatedName,
   templateOf,
   unambiguousActivePaths,
@@ -31,8 +32,6 @@ export const WAS_ACTIVE: Classification = {
   kind: "rotated",
   why: "the entry matches the name that it had before it was moved or compressed",
 };
-
-const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 
 const NOT_MOVED: Classification = {
   kind: "ambiguous",
@@ -56,7 +55,8 @@ export async function findOtherArchives(search: CandidateSearch, searched: reado
   const { patternFolders, searchedAtMs } = search.options;
   const folders = new Map<string, string[]>();
   // A directory may have appeared since the last search, with nothing but archives.
-  for (const folder of patternFolders) if (hasChangedSince(folder, searchedAtMs)) folders.set(folder, []);
+  for (const folder of patternFolders)
+    if (view.hasChangedSince(folder, searchedAtMs)) folders.set(folder, []);
   for (const path of searched) {
     const orphans = search.origins.orphansAt(path);
     // An entry without wildcards has no other paths.
@@ -119,7 +119,7 @@ function mayHaveBeenActive(foundPath: string, search: CandidateSearch): boolean 
 function isUnwantedArchive(path: string, { context }: CandidateSearch): boolean {
   const { entry, patterns, deps } = context;
   if (!matchesAny(deps.owners.globsOf(patterns.path), path)) return false;
-  return entry.archives === false || !context.matches(path) || TARBALL.test(path);
+  return entry.archives === false || !context.matches(path) || isTarball(path);
 }
 
 /**

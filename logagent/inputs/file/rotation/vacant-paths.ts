@@ -67,7 +67,7 @@ export async function findVacantPaths(
     if ((await view.declared.matches(path)).paths.size > 0) vacant.add(path);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
-    if (!hasChangedSince(logFolder, searchedAtMs)) continue;
+    if (!view.hasChangedSince(logFolder, searchedAtMs)) continue;
     for (const folder of foldersToSearch(logFolder, await view.list(logFolder))) {
       if (folder !== logFolder && !ARCHIVE_FOLDER.test(basename(folder))) continue;
       const { byLog } = await view.names(folder);
