@@ -8,7 +8,7 @@ import type { Checkpoint, FileIdentity } from "../state/checkpoints/checkpoint.t
 export const KERNEL_TICK_MS = 20;
 
 export const NS_PER_MS = 1_000_000n;
-const NS_PER_SECOND = 1_000_000_000n;
+export const NS_PER_SECOND = 1_000_000_000n;
 
 /** Some compressors round the modification time to seconds. zip rounds it to two seconds. */
 export const MTIME_ROUNDING_NS = 2_000_000_000n;

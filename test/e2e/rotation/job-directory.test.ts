@@ -273,3 +273,59 @@ for (const first of ["app.0.log", "app.1.log"])
     );
     assert.deepEqual(agent.lines().toSorted(), ["1", "2", "3"]);
   });
+
+for (const end of [":", "gzip job-2.log.failed"])
+  test(`without rotated, a log that gets an end mark during a stop is a possible loss (${end})`, async (t) => {
+    const agent = await start(t, { before: "echo 1 > job-1.log" });
+    await agent.runWhileStopped(
+      `sleep 0.05; echo 2 > job-2.log; sleep 0.05; mv job-2.log job-2.log.failed; ${end}`,
+    );
+    await agent.runWhileStopped("touch other");
+    assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["job-2.log"]]);
+    assert.ok(agent.warnings().some(({ code }) => code === "possibly-rotated-file"));
+  });
+
+const mark = (path: string) => `echo rc=0 > status; sleep 0.05; mv status ${path}`;
+
+for (const [name, command] of Object.entries({
+  "that is written in place": "date > job-2.log.failed; touch job-3.log.ok",
+  "beside its log": mark("job-1.log.done"),
+  "beside its log's archive": `echo 1 > job-2.log; sleep 0.05; gzip job-2.log; ${mark("job-2.log.done")}`,
+  "that is excluded": mark("job-2.log.complete"),
+}))
+  test(`a marker ${name} is no job's log`, async (t) => {
+    const entries = [{ path: "*.log", excludePaths: ["/**/*.complete"] }];
+    const agent = await start(t, { entries, before: "echo 1 > job-1.log" });
+    await agent.runWhileStopped(`sleep 0.05; ${command}`);
+    assert.deepEqual([new Set(agent.lines()), agent.losses()], [new Set(["1"]), []]);
+  });
+
+test("a marker is no job's log if inotify has shown no such log", async (t) => {
+  const agent = await start(t, { before: "echo 1 > job-1.log" });
+  await agent.run("sleep 0.05", { polls: 20 });
+  await agent.run(mark("job-2.log.done"), { polls: 20 });
+  assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+});
+
+for (const step of ["run", "runWhileStopped"] as const)
+  test(`a compressed run is shipped although the deleted one before it had the same lines (${step})`, async (t) => {
+    const agent = await start(t, { before: "echo ok > job-20270107.log" });
+    await agent[step](
+      "sleep 0.05; echo ok > job-20270108.log; sleep 0.05; gzip job-20270108.log; rm job-20270107.log",
+    );
+    assert.deepEqual(agent.lines(), ["ok", "ok"]);
+  });
+
+for (const end of ["gzip $log", "mv $log $log.1"])
+  test(`a wider glob ships what the old one covered during the stop, and nothing older (${end})`, async (t) => {
+    const entries = [{ path: "job-*.log" }];
+    const agent = await start(t, { entries, before: "echo 1 > job-1.log" });
+    await agent.runWhileStopped(() => {
+      agent.exec(
+        `for log in job-2.log web.log; do sleep 0.05; echo $log > $log; sleep 0.05; ${end}; done; sleep 0.05`,
+      );
+      entries[0] = { path: "*.log" };
+    });
+    await agent.runWhileStopped("touch other");
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "job-2.log"], []]);
+  });

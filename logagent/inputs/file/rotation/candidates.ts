@@ -225,6 +225,16 @@ export class CandidateSearch {
     return isCreatedSince(file, this.options.searchedAtMs, this.context.deps.clock.wallMs());
   }
 
+  /** Like `isNew`, and also since an entry has covered the path. */
+  isNewAt(path: string, file: NamedFile): boolean {
+    if (!this.isNew(file)) return false;
+    const sinceMs = this.options.coveredSinceMs?.(path);
+    return (
+      sinceMs === undefined ||
+      isCreatedSince(file, sinceMs - KERNEL_TICK_MS, this.context.deps.clock.wallMs())
+    );
+  }
+
   /** Whether a checkpoint or this search accounts for the file. */
   isKnown({ path, identity }: ListedFile): boolean {
     const mayBeReused = mayReuseInode(path, identity);

@@ -70,6 +70,8 @@ export interface SearchOptions {
   readonly blindWindowOf: BlindWindowRule;
   /** The time of the last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
+  /** Set if a new entry continues the last search of an earlier one, which may not have covered each of its paths. */
+  readonly coveredSinceMs?: ((path: string) => number) | undefined;
   /** The last search was by an earlier task, so nothing has watched the paths since. */
   readonly isFirst: boolean;
   /** The paths that changed during the last search, or during the rest of its scan. */

@@ -1,5 +1,5 @@
 // A job's log may be moved to `done/`, or get a suffix such as `.ok`. If it came and went unseen, nothing is left at its path, and
-// only the entry's `rotated` glob leads to it.
+// only that suffix or the entry's `rotated` glob leads to it.
 
 import { basename, dirname, join, relative } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
@@ -12,7 +12,7 @@ import {
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
-import { hasChangedSince, type ListedFile, toListedFile } from "../../../files/directory-cache.ts";
+import { type ListedFile, toListedFile } from "../../../files/directory-cache.ts";
 import type { DeclaredMatches } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
 import { isAtOrBelow } from "../../../files/subtrees.ts";
@@ -43,27 +43,29 @@ const END_MARK = /\.(?:ok|done|finished|completed?|failed)$/;
 /** A new file, with the path that it would have had in the log directory. */
 interface JobFile extends NamedFile {
   readonly logPath: string;
+  /** `rotated` matches it. */
+  readonly isDeclared: boolean;
 }
 
 /**
- * Finds such logs among the new files that `rotated` matches. That glob also matches copies, and files that were moved from
- * elsewhere. So a file is shipped only if it is in the expected directory, is named like a known log, and its times show a move.
+ * Finds such logs among the new files that have an end mark, or that `rotated` matches. That glob also matches copies, and files that were moved from
+ * elsewhere. So a file is shipped only if the glob expects it in its directory, it is named like a known log, and its times show a move.
  * Any other is a possible loss.
  */
 export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   const { context, findings, options, paths, view } = search;
-  if (context.entry.rotated === undefined) return;
   const slice = new TimeSlice(context.deps.clock);
   const sinceMs = isFuture(options.searchedAtMs, context.deps.clock.wallMs()) ? 0 : options.searchedAtMs;
   const decided = new Set(
     findings.candidates.flatMap((file) => (file.classification?.kind === "ambiguous" ? [] : file.path)),
   );
+  const foundLogs = new Set(findings.candidates.map(({ logPath }) => logPath));
   const knownLogs = Map.groupBy(
     paths.keys().filter((path) => paths.get(path)?.checkpoints.length),
     dirname,
   );
-  const filesOf = declaredFilesSince(sinceMs, search);
-  const changed = [...options.patternFolders].filter((folder) => hasChangedSince(folder, sinceMs));
+  const filesOf = movedFilesSince(sinceMs, search);
+  const changed = [...options.patternFolders].filter((folder) => view.hasChangedSince(folder, sinceMs));
   // A file belongs to the deepest log directory above it.
   for (const logFolder of changed.sort((a, b) => b.length - a.length)) {
     if (slice.isOver) await slice.yieldTurn(options);
@@ -74,19 +76,22 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
       const logPath = decided.has(listed.path) ? undefined : logPathOf(listed, logFolder, search);
       if (logPath === undefined) continue;
       decided.add(listed.path);
-      if (isLeftToOthers(listed, logPath, search)) continue;
+      const { isDeclared } = listed;
+      // It may only mark the end of a log that was compressed.
+      if ((!isDeclared && foundLogs.has(logPath)) || isLeftToOthers(listed, logPath, search)) continue;
       const file = view.stat(listed);
       if (file === undefined) findings.racedPaths.add(logPath);
-      else if (search.isNew(file)) await add({ ...file, logPath }, { templates, knownLog: logs[0] }, search);
+      else if (search.isNewAt(logPath, file))
+        await add({ ...file, logPath, isDeclared }, { templates, knownLog: logs[0] }, search);
     }
   }
 }
 
-/** Lists the files that `rotated` matches, and that may be from a log directory. Without creation times, also the older ones. */
-function declaredFilesSince(
+/** Lists the files that may have been moved from a log directory, or marked in it. Without creation times, also the older ones. */
+function movedFilesSince(
   sinceMs: number,
   { view, context }: CandidateSearch,
-): (logFolder: string) => Promise<readonly ListedFile[]> {
+): (logFolder: string) => Promise<readonly (ListedFile & Pick<JobFile, "isDeclared">)[]> {
   // Thousands of log directories may have the same matches.
   const byAncestor = memoize(({ folders }: DeclaredMatches) => {
     const index = new Map<string, string[]>();
@@ -105,12 +110,17 @@ function declaredFilesSince(
             (one) => isAtOrBelow(one, logFolder) || statOf(one)?.dev === statOf(logFolder)?.dev,
           )
         : (byAncestor(matches).get(logFolder) ?? []);
-    const found: ListedFile[] = [];
-    for (const folder of folders)
+    const found = [];
+    const isMarked = (path: string) =>
+      END_MARK.test(uncompressedPath(path)) &&
+      dirname(path) === logFolder &&
+      !context.deps.owners.excludes(context.entry.path, path);
+    for (const folder of new Set([...folders, logFolder]))
       for (const file of (await view.list(folder)).files) {
         const [, { path, birthtimeNs }] = file;
         const isOld = birthtimeNs !== 0n && msOf(birthtimeNs) < sinceMs;
-        if (!isOld && matches.paths.has(path)) found.push(toListedFile(file));
+        const isDeclared = matches.paths.has(path);
+        if (!isOld && (isDeclared || isMarked(path))) found.push({ ...toListedFile(file), isDeclared });
       }
     return found;
   };
@@ -184,7 +194,8 @@ function verdictOn(
   const owner = deps.owners.ownerOf(uncompressedPath(path));
   const isLikeJob = templates.has(changingPartOf(logPath).template) && showsMove(file);
   const mayBeRotated = isNamedAfterExisting(logPath, search);
-  if (isLikeJob && !mayBeRotated && owner !== EXCLUDED && isInNamedFolder(file, entry.rotated)) return "ship";
+  const isExpected = file.isDeclared && owner !== EXCLUDED && isInNamedFolder(file, entry.rotated);
+  if (isLikeJob && !mayBeRotated && isExpected) return "ship";
   const isLeftToCatchAll = owner !== undefined && owner !== EXCLUDED;
   return isLeftToCatchAll || (mayBeRotated && !isLikeJob) ? "ignore" : "report";
 }

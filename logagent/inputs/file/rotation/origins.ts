@@ -2,6 +2,7 @@ import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import {
+  changingPartOf,
   parseRotatedName,
   sourceOfArchive,
   uncompressedPath,
@@ -31,6 +32,7 @@ import {
   msOf,
   type NamedFile,
   NS_PER_MS,
+  NS_PER_SECOND,
   timesFitCheckpoint,
   wasRenamed,
 } from "../../../files/times.ts";
@@ -351,6 +353,7 @@ export class Origins {
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
       const isCopy =
         !isOtherRotation(place, copy.path) &&
+        !isOtherRun(copy, checkpoint) &&
         matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, this.#context);
       if (!isCopy && place.kind === "moved" && !hasFile(place.path, place.stats)) return CHANGING;
       if (!isCopy) continue;
@@ -445,6 +448,15 @@ function precedesDeletion(copy: FileStamp, deleted: FileStamp): boolean {
   const mayBeWhole = copy.size === deleted.size || (copy.size > 0n && deleted.mtimeNs >= copy.birthtimeNs);
   const isInTime = copy.birthtimeNs >= deleted.birthtimeNs && copy.ctimeNs <= deleted.ctimeNs;
   return copy.birthtimeNs !== 0n && isInTime && hasFirstName && mayBeWhole;
+}
+
+/** `job-8.log.gz` was not made from `job-7.log` if it has the same lines but another mtime. */
+function isOtherRun({ logPath, stats, digest }: Query & Copy, checkpoint: Checkpoint): boolean {
+  const { path, seen, writtenAtMs } = checkpoint;
+  if (path === logPath || changingPartOf(path).template !== changingPartOf(logPath).template) return false;
+  if (digest?.size !== seen || writtenAtMs === undefined || !keepsMtime(stats)) return false;
+  const mayBeRounded = stats.mtimeNs % NS_PER_SECOND === 0n;
+  return !mayBeRounded && !hasMtimeOf(stats, checkpoint);
 }
 
 /** `app.log.1.gz` was not made from a file that still exists as `app.log.2`. */

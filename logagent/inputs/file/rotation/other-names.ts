@@ -85,9 +85,9 @@ async function findCompressedIn(
   const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
   let isConsistent = files.length === unknown.length;
   for (const file of files) {
-    const mayBeNew = mayHaveBeenActive(file.path, search) && search.isNew(file);
-    if (!mayBeNew && !hasOrphans) continue;
     const logPath = uncompressedPath(file.path);
+    const mayBeNew = mayHaveBeenActive(file.path, search) && search.isNewAt(logPath, file);
+    if (!mayBeNew && !hasOrphans) continue;
     const origin = await search.origins.of({
       ...file,
       logPath,

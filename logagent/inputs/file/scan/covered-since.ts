@@ -45,8 +45,19 @@ export class CoveredSince {
     this.#ownMs ??= deps.checkpoints.appliedAtMs(entry.path);
     const times = predecessors.map(({ atMs }) => atMs);
     if (this.#ownMs !== undefined) times.push(this.#ownMs);
+    return this.#earliestOf(times);
+  }
+
+  /** For a new entry: since when earlier entries may have covered some of its paths. */
+  get inheritedMs(): number | undefined {
+    const times = this.#overlapping().map(({ atMs }) => atMs);
+    return this.#earliestOf(times);
+  }
+
+  #earliestOf(times: readonly number[]): number | undefined {
     if (times.length === 0) return undefined;
-    return Math.max(Math.min(...times), deps.clock.wallMs() - CHECKPOINT_RETENTION_MS);
+    const earliestMs = times.reduce((a, b) => Math.min(a, b));
+    return Math.max(earliestMs, this.#context.deps.clock.wallMs() - CHECKPOINT_RETENTION_MS);
   }
 
   /** The earlier entries whose globs may overlap with this entry's. */

@@ -350,7 +350,10 @@ export class ScanPlanner {
 
   async #search(
     findings: Findings,
-    options: Omit<SearchOptions, "searchedAtMs" | "isFirst" | "postponedPaths" | "uncheckedPaths"> & {
+    options: Omit<
+      SearchOptions,
+      "searchedAtMs" | "coveredSinceMs" | "isFirst" | "postponedPaths" | "uncheckedPaths"
+    > & {
       readonly atMs: number;
     },
   ): Promise<void> {
@@ -359,19 +362,16 @@ export class ScanPlanner {
     // If the search fails, the next scan repeats it.
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
-    // A file is also seen when its task stops, without a search.
-    this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)]
-      .filter(showsSearch)
-      .reduce(
-        (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - SEARCH_BEFORE_STOP_MS),
-        deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
-      );
+    const inheritedMs = this.#isFirstSearch ? this.#coveredSince.inheritedMs : undefined;
+    this.#searchedAtMs ??= this.#lastSearchMs(inheritedMs) ?? options.atMs;
+    const coveredSinceMs = (path: string) => this.#coveredSince.at(path) ?? options.atMs;
     await search(findings, this.#streams, {
       ...options,
       postponedPaths: this.#racedPaths,
       uncheckedPaths: this.#uncheckedPaths,
       isFirst: this.#isFirstSearch,
       searchedAtMs: this.#unsearchedSinceMs,
+      coveredSinceMs: inheritedMs === undefined ? undefined : coveredSinceMs,
     });
     options.signal.throwIfAborted();
     this.#uncheckedPaths = new Set(findings.racedPaths);
@@ -387,6 +387,17 @@ export class ScanPlanner {
     }
     this.#racedPaths = findings.racedPaths;
     this.#ownersVersion = version;
+  }
+
+  /** When an earlier task last searched. A new entry continues that search if it has taken over checkpoints. */
+  #lastSearchMs(inheritedMs: number | undefined): number | undefined {
+    const { entry, deps } = this.#context;
+    const searched = [...deps.checkpoints.ofEntry(entry.path)].filter(showsSearch);
+    const appliedMs =
+      deps.checkpoints.appliedAtMs(entry.path) ?? (searched.length > 0 ? inheritedMs : undefined);
+    if (appliedMs === undefined) return undefined;
+    // A file is also seen when its task stops, without a search.
+    return searched.reduce((ms, { seenAtMs }) => Math.max(ms, seenAtMs - SEARCH_BEFORE_STOP_MS), appliedMs);
   }
 
   /** A new file may leave its path before it is opened, so the next search must cover its creation again. */
