@@ -197,3 +197,14 @@ test("an unseen job's log in the directory of `rotated` is a possible loss, if i
       assert.deepEqual({ violation, losses, deliveries }, { violation: undefined, losses: 1, deliveries: 1 });
     }
 });
+
+test("a job's log that gets an end mark while no agent runs is reported once", async () => {
+  const pause = { op: "wait", ms: 100 } as const;
+  const ops: readonly Operation[] = [
+    ...[...shipped, stop, pause, { ...append, log: "job.log" }, pause],
+    ...[{ op: "rename", log: "job.log", to: "job.log.failed" } as const, pause, start, ...applied],
+    ...[stop, start, ...applied],
+  ];
+  await assertHolds({ ops });
+  assert.equal((await simulate({ ops })).losses, 1);
+});
