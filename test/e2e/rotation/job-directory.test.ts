@@ -329,3 +329,20 @@ for (const end of ["gzip $log", "mv $log $log.1"])
     await agent.runWhileStopped("touch other");
     assert.deepEqual([agent.lines(), agent.losses()], [["1", "job-2.log"], []]);
   });
+
+for (const [before, file, after] of [
+  ["{,done/}*.log", "done/job-1.log", { path: "*.log", rotated: "done/*" }],
+  ["*.log*", "web.log.1", { path: "*.log" }],
+  ["*.log*", "job-1.log.ok", { path: "*.log" }],
+] as const)
+  test(`a shipped ${file} that is compressed while the glob is narrowed is neither repeated nor reported`, async (t) => {
+    const entries: { path: string; rotated?: string }[] = [{ path: before }];
+    const agent = await start(t, { entries, before: "mkdir done; echo 2 > job-2.log" });
+    await agent.run(`sleep 0.05; echo 1 > ${file}`);
+    await agent.runWhileStopped(() => {
+      agent.exec(`sleep 0.05; gzip ${file}; touch other; sleep 0.05`);
+      entries[0] = after;
+    });
+    await agent.runWhileStopped("touch another");
+    assert.deepEqual([agent.lines(), agent.losses()], [["2", "1"], []]);
+  });

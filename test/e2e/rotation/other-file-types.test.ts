@@ -78,6 +78,11 @@ suite("an unseen rotated file of another type is shipped", () => {
     },
     "if the glob matches the log too": { entry: { rotated: "app*" }, to: "app-b.json" },
     "if its directory is excluded": { entry: { rotated: "done/*", excludePaths: ["/**/done/*"] } },
+    "if only an earlier rotation has kept the log's name": {
+      entry: { rotated: "done/*" },
+      older: "touch done/app.log.1",
+      to: "done/b.out",
+    },
     "if the extension is a weekday": {
       entry: { rotated: "done/*" },
       older: "touch done/app.log.1",
@@ -103,16 +108,16 @@ suite("an unseen rotated file of another type is shipped", () => {
     });
 });
 
-test("an unseen log that is renamed to another type is a possible loss", async (t) => {
+test("an unseen log that is renamed to another type after a move is a possible loss", async (t) => {
   const agent = await start(t, { entries: [{ path: "app.log", rotated: "done/*" }], before: SERVICE.before });
   await agent.runWhileStopped(
-    `${PAUSE}; mv app.log done/app.log.1; ${PAUSE}; echo 2 > app.log; ${PAUSE}; mv app.log done/app.json; ${PAUSE}; echo 3 > app.log`,
+    `${PAUSE}; mv app.log done/; ${PAUSE}; echo 2 > app.log; ${PAUSE}; mv app.log done/app.json; ${PAUSE}; echo 3 > app.log`,
   );
   assert.deepEqual([agent.lines(), agent.lostPaths()], [["1", "3"], ["app.log"]]);
 });
 
 test("a truncated log resumes in a copy of another type", async (t) => {
-  const before = `mkdir done; touch done/app.log.1; seq 2000 > app.log; ${PAUSE}`;
+  const before = `mkdir done; touch done/app.log; seq 2000 > app.log; ${PAUSE}`;
   const agent = await start(t, { entries: [{ path: "app.log", rotated: "done/*" }], before });
   await agent.runWhileStopped(`echo a >> app.log; ${PAUSE}; cp app.log done/b.json; echo b > app.log`);
   assert.deepEqual([agent.lines().slice(1999), agent.losses()], [["2000", "a", "b"], []]);
@@ -121,13 +126,6 @@ test("a truncated log resumes in a copy of another type", async (t) => {
 const TAR = `${PAUSE}; tar czf backup/app.log.20270109.tar.gz app.log`;
 
 for (const step of ["run", "runWhileStopped"] as const) {
-  test(`a tarball of a growing log is no loss (${step})`, async (t) => {
-    const agent = await start(t, { before: "mkdir backup; seq 500 > app.log" });
-    await agent[step](`${TAR}; echo a >> app.log`);
-    await agent.run("echo b >> app.log", { polls: 20 });
-    assert.deepEqual([agent.lines().slice(499), agent.warnings()], [["500", "a", "b"], []]);
-  });
-
   for (const [name, { first, again, tar = TAR, rotated }] of Object.entries<{
     first: string;
     again: string;

@@ -119,3 +119,12 @@ test("an excluded log is not shipped, although it is named like a rotated file a
   );
   assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
 });
+
+test("`rotated` ships an empty log's copy in an excluded olddir, but not the rotated file of an excluded directory's log", async (t) => {
+  const entries = [{ path: "**/*.log*", rotated: "*/*", excludePaths: ["/**/old/", "/**/pay/"] }];
+  const agent = await start(t, { entries, before: "mkdir old pay; touch app.log pay/app.log" });
+  await agent.runWhileStopped(
+    "sleep 0.05; echo 1 >> app.log; cp app.log old/app.log.1; echo secret > pay/app.log.1; sleep 0.05; echo 2 > app.log",
+  );
+  assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+});

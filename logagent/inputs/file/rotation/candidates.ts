@@ -4,7 +4,6 @@ import {
   changingPartOf,
   isCompressedName,
   isNamedAfter,
-  isTarball,
   mayHideCompression,
   parseRotatedName,
   unambiguousActivePaths,
@@ -12,7 +11,7 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressed } from "../../../files/decompress.ts";
 import type { ListedFile } from "../../../files/directory-cache.ts";
-import { beginsWithHash, contentOf, FINGERPRINT_BYTES } from "../../../files/hash.ts";
+import { beginsWithHash, contentOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
 import {
@@ -246,7 +245,21 @@ export class CandidateSearch {
     return (
       (mayBeArchive && this.byArchive.has(stableKeyOf(identity))) ||
       this.#explained.has(fileKeyOf(identity)) ||
-      this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
+      this.context.deps.registry.checkpointsOf(identity).some(isOfFile) ||
+      this.#isShippedByEarlierEntry(path)
+    );
+  }
+
+  /** A new entry has no checkpoint for the archive of a file that only its predecessor matched. */
+  #isShippedByEarlierEntry(path: string): boolean {
+    if (this.options.coveredSinceMs === undefined || !isCompressedName(path)) return false;
+    const { context } = this;
+    const isOriginal = (checkpoint: Checkpoint) => {
+      const stats = statOf(path);
+      return stats !== undefined && hasMtimeOf(stats, checkpoint);
+    };
+    return Iterator.from(context.deps.checkpoints.ofPath(uncompressedPath(path))).some(
+      (one) => !context.owns(one) && one.offset === one.seen && isOriginal(one),
     );
   }
 
@@ -353,6 +366,7 @@ export class CandidateSearch {
     const isExcluded =
       context.isExcluded(path) ||
       (folder !== dirname(logPath) && context.isExcluded(join(folder, name.original)));
+    if (name.isDeclared === true && context.isExcluded(path)) return true;
     return isExcluded && name.isDeclared !== true
       ? known.some((one) => dirname(one.path) === folder && one.name.template === name.template)
       : !context.isForeignTo(logPath, path);
@@ -515,7 +529,6 @@ export class CandidateSearch {
   ): readonly Classification[] {
     const { path: logPath, active } = facts;
     const isCyclicWriter = this.#isCyclicWriter(facts);
-    const hasLongHead = active !== undefined && headBeforeWindow(active).length >= FINGERPRINT_BYTES;
     const candidates = files.map((file) => ({
       stats: file.stats,
       name: this.#placedName(file, logPath),
@@ -524,7 +537,6 @@ export class CandidateSearch {
       isCompressed: isArchive(file),
       startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
       isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
-      isBackup: isTarball(file.path) && hasLongHead && this.#hasOnlyGrown(facts, file),
     }));
     return classify(candidates, {
       knownNames: known.map((file) => this.#placedName(file, logPath)),
@@ -536,25 +548,18 @@ export class CandidateSearch {
     });
   }
 
-  #isUnrelatedToActive(file: Traced, facts: PathFacts): boolean {
-    const { active } = facts;
+  #isUnrelatedToActive(file: Traced, { active }: PathFacts): boolean {
+    if (
+      active?.checkpoint === undefined ||
+      !isCreatedSince(file, lastAtPathMs(active.checkpoint), this.context.deps.clock.wallMs())
+    )
+      return false;
+    const fingerprint = headBeforeWindow(active);
     return (
-      active !== undefined &&
-      this.#startsWith(file, headBeforeWindow(active)) === false &&
-      this.#hasOnlyGrown(facts, file) &&
+      this.#startsWith(file, fingerprint) === false &&
+      this.context.startsWith(active.place, fingerprint) === true &&
       // The fingerprint may have grown beyond the copy's end.
       !isCopyOfActive(file, active.place, this.context)
-    );
-  }
-
-  /** Whether the active file was at its path before this file was created, and still starts as it did then. */
-  #hasOnlyGrown({ active }: PathFacts, file: NamedFile): boolean {
-    if (active?.checkpoint === undefined) return false;
-    const head = headBeforeWindow(active);
-    return (
-      head.length > 0 &&
-      isCreatedSince(file, lastAtPathMs(active.checkpoint), this.context.deps.clock.wallMs()) &&
-      this.context.startsWith(active.place, head) === true
     );
   }
 

@@ -33,8 +33,6 @@ export interface CandidateFacts {
   readonly startsAlike?: boolean;
   /** The active file has stayed at its path since before this one was created, and starts with different bytes. */
   readonly isUnrelatedToActive?: boolean;
-  /** It is a tarball, and the active file has stayed at its path and kept more bytes than a header has. */
-  readonly isBackup?: boolean;
 }
 
 export interface LogFacts {
@@ -85,11 +83,6 @@ interface Rule {
 
 /** The first rule that applies decides. */
 const RULES: Readonly<Record<string, Rule>> = {
-  backup: {
-    when: (file) => file.isBackup === true,
-    kind: "other",
-    why: "a tarball that was made while the active file only grew",
-  },
   declared: {
     when: ({ name }) => name.isDeclared === true,
     kind: "rotated",

@@ -10,7 +10,7 @@ import {
 import { type DeclaredMatches, rotatedMatcher } from "../../../files/glob-walk.ts";
 import { hasFile, statOf } from "../../../files/stat.ts";
 import type { SourceContext } from "../task/context.ts";
-import { isNeverLog, isOtherOutput, otherTypeOf } from "./file-types.ts";
+import { isMovedLog, isNeverLog, isOtherOutput, otherTypeOf } from "./file-types.ts";
 
 /** Log paths by their {@link stemOf}. A directory of jobs has thousands, so no file is compared with each. */
 type LogsByStem = ReadonlyMap<string, readonly string[]>;
@@ -54,10 +54,10 @@ export class DeclaredFiles {
       ? matches.paths
       : (this.#filesByStem(matches).get(stemOf(logPath)) ?? []);
     const own = [...paths].filter((path) => this.ownerOf(path, logPath) === "own");
-    const hasLogName = (path: string) =>
-      otherTypeOf(path, [logPath]) === undefined && formerNames(path).includes(basename(logPath));
-    const named = own.filter(hasLogName);
-    return Object.groupBy(own, (path) => (this.#isDoubtful(path, logPath, named) ? "doubtful" : "rotated"));
+    const isMoved = own.some((path) => isMovedLog(path, logPath));
+    return Object.groupBy(own, (path) =>
+      this.#isDoubtful(path, logPath, { isMoved }) ? "doubtful" : "rotated",
+    );
   }
 
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
@@ -82,13 +82,13 @@ export class DeclaredFiles {
     return matchLength > bestOfRivals ? "own" : "other";
   }
 
-  /** `done/*` also matches a job's `job-7.env` and `job-7.csv`. `named` has the matches that have kept the log's name. */
-  #isDoubtful(path: string, logPath: string, named: readonly string[]): boolean {
+  /** `done/*` also matches a job's `job-7.env` and `job-7.csv`. `isMoved`: it matches the log itself, under its own name. */
+  #isDoubtful(path: string, logPath: string, { isMoved }: { readonly isMoved: boolean }): boolean {
     const { entry, deps } = this.#context;
-    if (this.#context.isExcluded(path)) return true;
+    if (this.#context.isExcluded(path)) return !isInOldDir(path, logPath);
     const type = otherTypeOf(path, [logPath, entry.rotated ?? ""]);
     if (type === undefined) return false;
-    if (isNeverLog(type) || (named.length > 0 && isOtherOutput(type, logPath, named))) return true;
+    if (isNeverLog(type) || (isMoved && isOtherOutput(type, { isMoved }))) return true;
     // An exclusion of `*.gz` or of the directory may only be meant for `path`.
     const excludes = (one: string) => deps.owners.excludes(entry.path, one);
     const isFolderExcluded = excludes(join(dirname(path), basename(logPath)));
@@ -155,9 +155,11 @@ export function isNamedAfterNeighbor(path: string, logPath: string, context: Sou
   });
 }
 
-function formerNames(path: string): readonly string[] {
-  const name = basename(uncompressedPath(path));
-  return [name, ...likelyActivePaths(name)];
+/** Whether a file has the log's whole name plus a suffix, in a directory that has no log of that name. */
+function isInOldDir(path: string, logPath: string): boolean {
+  const sibling = join(dirname(path), basename(logPath));
+  const hasWholeName = path.startsWith(sibling) && unambiguousActivePaths(path).includes(sibling);
+  return hasWholeName && sibling !== logPath && statOf(sibling) === undefined;
 }
 
 /** Whether a file's name contains the log's name, without its extension, as whole words. */

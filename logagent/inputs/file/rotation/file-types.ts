@@ -24,8 +24,12 @@ export function isNeverLog(type: string): boolean {
   return NEVER_LOG.test(type);
 }
 
-/** Whether a type is not that of a log's rotated files. A tarball may hold the log, unless that was moved under its own name. */
-export function isOtherOutput(type: string, log: string, rotated: readonly string[]): boolean {
-  const isMovedLog = (path: string) => path !== log && basename(uncompressedPath(path)) === basename(log);
-  return isNeverLog(type) || OTHER_OUTPUT.test(type) || (type === "tar" && rotated.some(isMovedLog));
+/** A tarball may hold the log, unless that `isMoved` under its own name. */
+export function isOtherOutput(type: string, { isMoved }: { readonly isMoved: boolean }): boolean {
+  return isNeverLog(type) || OTHER_OUTPUT.test(type) || (type === "tar" && isMoved);
+}
+
+/** Whether a file has the log's own name in another directory, or is the archive of such a file or of the log. */
+export function isMovedLog(path: string, log: string): boolean {
+  return path !== log && basename(uncompressedPath(path)) === basename(log);
 }

@@ -37,7 +37,7 @@ import { isIdle, UNOBSERVED_MAX_MS } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, isNear, mayBeUnrelated } from "./classify.ts";
 import { hasStem, isNamedAfterNeighbor } from "./declared-files.ts";
-import { isOtherOutput, otherTypeOf } from "./file-types.ts";
+import { isMovedLog, isOtherOutput, otherTypeOf } from "./file-types.ts";
 import {
   type Candidate,
   headBeforeWindow,
@@ -661,7 +661,8 @@ function hasVacatedName({ path }: NamedFile, { path: log, paths }: History): boo
 /** Whether it is another kind of file than the log: `report-20270101.csv` or `report.log.1.md5` beside `report.log`. */
 function hasOtherType({ path }: NamedFile, { path: log, paths, target }: History): boolean {
   const type = otherTypeOf(path, paths);
-  return type !== undefined && target === undefined && isOtherOutput(type, log, paths);
+  if (type === undefined || target !== undefined) return false;
+  return isOtherOutput(type, { isMoved: paths.some((one) => isMovedLog(one, log)) });
 }
 
 /** Rotation tools add a number or a date. People add `.bak`. */

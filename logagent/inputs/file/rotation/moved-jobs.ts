@@ -48,9 +48,9 @@ interface JobFile extends NamedFile {
 }
 
 /**
- * Finds such logs among the new files that have an end mark, or that `rotated` matches. That glob also matches copies, and files that were moved from
- * elsewhere. So a file is shipped only if the glob expects it in its directory, it is named like a known log, and its times show a move.
- * Any other is a possible loss.
+ * Finds such logs among the new files that have an end mark, or that `rotated` matches. Those may also be markers, copies, and files
+ * that were moved from elsewhere. So a file is shipped only if `rotated` names its directory, it is named like a known log, and its
+ * times show a move. Any other is a possible loss.
  */
 export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   const { context, findings, options, paths, view } = search;
