@@ -362,12 +362,12 @@ export class CandidateSearch {
   /** An excluded file may be a rotated one only if `rotated` says so, or a known file of the log has such a name in its directory. */
   #mayBeOfLog({ path, name }: Named, logPath: string, known: readonly Named[]): boolean {
     const { context } = this;
+    if (name.isDeclared === true) return context.isExcluded(path) || !context.isForeignTo(logPath, path);
     const folder = dirname(path);
     const isExcluded =
       context.isExcluded(path) ||
       (folder !== dirname(logPath) && context.isExcluded(join(folder, name.original)));
-    if (name.isDeclared === true && context.isExcluded(path)) return true;
-    return isExcluded && name.isDeclared !== true
+    return isExcluded
       ? known.some((one) => dirname(one.path) === folder && one.name.template === name.template)
       : !context.isForeignTo(logPath, path);
   }
