@@ -52,9 +52,10 @@ export class JournalScanner {
   /** Throws if a file of the journal is outside `allow`. */
   async scan(): Promise<JournalScan> {
     const failures: unknown[] = [];
-    const known = new Map<string, JournalFile>();
-    for (const directory of await this.#directories())
-      for (const [path, file] of await this.#filesIn(directory, failures)) known.set(path, file);
+    let known = new Map<string, JournalFile>();
+    // journald moves entries from /run to /var. A scan in the opposite order could miss them in both.
+    for (const directory of (await this.#directories()).toReversed())
+      known = new Map([...(await this.#filesIn(directory, failures)), ...known]);
     this.#known = known;
     const failure = failures.find((error) => errorCode(error) !== "ENOENT");
     return {

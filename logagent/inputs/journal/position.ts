@@ -135,10 +135,25 @@ export function filesToFollow(
   files: readonly JournalFile[],
 ): readonly JournalFile[] {
   const chosen =
+    flushSource(position, files) ??
     unreadFiles(position, files)[0] ??
     files.find(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
     files.at(-1);
   return files.filter(({ directory }) => directory === chosen?.directory);
+}
+
+/**
+ * A file in /run that journald is copying to /var, if the copy has not reached the last entry read. Until it has, the
+ * copies of entries that were read can't be told from new entries. `files` lists /var before /run.
+ */
+function flushSource(position: JournalPosition, files: readonly JournalFile[]): JournalFile | undefined {
+  const { last } = position;
+  const [target = [], source = []] = Map.groupBy(files, ({ directory }) => directory).values();
+  const copiedToUs = Math.max(...unreadFiles(position, target).map(({ tail }) => tail.timeUs));
+  if (last === undefined || copiedToUs >= last.timeUs) return undefined;
+  return source.find(
+    ({ seqnumId, entries, head }) => seqnumId === last.seqnumId && entries > 0 && head.timeUs <= copiedToUs,
+  );
 }
 
 /** Whether a power loss rolled the counter back below this seqnum. Seeking to it finds nothing, or a later entry. */

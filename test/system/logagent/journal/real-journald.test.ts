@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
+import { HEADER_BYTES, parseHeader } from "../../../../logagent/inputs/journal/file-header.ts";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../../support/journal.ts";
 import { inNamespace, mustRun } from "../../../support/namespace.ts";
 import { startProcess, temporaryFolder } from "../../../support/process.ts";
@@ -16,7 +17,10 @@ function makeMachine(): void {
   for (const folder of ["/run", "/var/log", "/etc"]) mustRun("mount", "-t", "tmpfs", "tmpfs", folder);
   mkdirSync("/etc/systemd");
   writeFileSync("/etc/machine-id", `${MACHINE}\n`);
-  writeFileSync("/etc/systemd/journald.conf", "[Journal]\nReadKMsg=no\nAudit=\nForwardToWall=no\n");
+  writeFileSync(
+    "/etc/systemd/journald.conf",
+    "[Journal]\nReadKMsg=no\nAudit=\nForwardToWall=no\nRateLimitBurst=0\n",
+  );
 }
 
 async function startJournald() {
@@ -71,6 +75,23 @@ function log(messages: readonly string[]): void {
   assert.equal(status, 0, stderr);
 }
 
+/** Starts a flush, and pauses journald as soon as it has copied some entries. */
+function pauseInFlush(pid: number): void {
+  const directory = `/var/log/journal/${MACHINE}`;
+  const header = Buffer.alloc(HEADER_BYTES);
+  const copied = () => {
+    if (!existsSync(`${directory}/system.journal`)) return 0;
+    const fd = openSync(`${directory}/system.journal`, "r");
+    readSync(fd, header, 0, HEADER_BYTES, 0);
+    closeSync(fd);
+    return parseHeader({ directory, name: "system.journal" }, header)?.entries ?? 0;
+  };
+  mkdirSync("/var/log/journal");
+  process.kill(pid, "SIGUSR1");
+  for (const endMs = Date.now() + 60_000; copied() < 10;) assert.ok(Date.now() < endMs, "no flush began");
+  process.kill(pid, "SIGSTOP");
+}
+
 inNamespace(import.meta.filename, () => {
   test("the local journal is followed from /run to /var and through a rotation, excluding other machines' journals", async (t) => {
     await using journald = await startJournald();
@@ -90,6 +111,24 @@ inNamespace(import.meta.filename, () => {
     log(numbered("m", 10, 15));
     await ships(numbered("m", 0, 15));
     assert.deepEqual([losses(), problems()], [[], ""]);
+  });
+
+  test("no line is repeated if the agent looks at /var in the middle of a flush", async (t) => {
+    await using journald = await startJournald();
+    const { start, later } = journalFixture(t, new TestJournal(), null);
+    const first = start({ journal: { identifiers: ["test"] } });
+    print(numbered("m", 0, 20_000));
+    await later(() => assert.equal(first.sink.lines().length, 20_000));
+    await first.hasReadAll();
+    await first.stop();
+
+    pauseInFlush(journald.pid);
+    const { sink, runs, losses, problems } = start({ journal: { identifiers: ["test"] } });
+    await runs().finally(() => process.kill(journald.pid, "SIGCONT"));
+    await soon(() => assert.ok(!existsSync(`/run/log/journal/${MACHINE}`)));
+    log(["last"]);
+    await later(() => assert.equal(sink.lines().at(-1), "last"));
+    assert.deepEqual([sink.lines().length, losses(), problems()], [1, [], ""]);
   });
 
   test("rules that end in $ match the lines that conmon writes", async (t) => {

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
+import { filesToFollow, initialPosition } from "../../../../../logagent/inputs/journal/position.ts";
+
+const [RUNTIME, SYSTEM, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
+
+/** Has one entry for each microsecond. */
+function file(
+  directory: string,
+  seqnumId: string,
+  [fromUs, toUs]: [number, number],
+  firstSeqnum = 1,
+): JournalFile {
+  const entries = toUs - fromUs + 1;
+  return {
+    id: `${directory}${fromUs}`,
+    directory,
+    seqnumId,
+    isUserJournal: false,
+    isArchived: false,
+    entries,
+    bytes: 0,
+    head: { seqnum: firstSeqnum, timeUs: fromUs },
+    tail: { seqnum: firstSeqnum + entries - 1, timeUs: toUs, bootId: BOOT, monotonicUs: toUs },
+  };
+}
+
+const runtime = file("/run", RUNTIME, [100, 199]);
+const followed = (files: JournalFile[]) =>
+  filesToFollow(initialPosition([runtime], "end"), files)[0]?.directory;
+
+// systemd 254 and later keep the seqnum ID in a flush.
+for (const [version, seqnumId, firstSeqnum] of [
+  [252, SYSTEM, 1],
+  [254, RUNTIME, 101],
+] as const)
+  test(`/var is followed once a flush by systemd ${version} has copied the last entry read`, () => {
+    const copiedTo = (timeUs: number) =>
+      followed([file("/var", seqnumId, [100, timeUs], firstSeqnum), runtime]);
+    assert.deepEqual([100, 198, 199, 250].map(copiedTo), ["/run", "/run", "/var", "/var"]);
+  });
+
+test("unread entries in /var from before the boot are not taken for a flush", () => {
+  assert.equal(followed([file("/var", SYSTEM, [1, 50]), runtime]), "/var");
+});
+
+test("new entries in /var end the wait for a flush that has failed", () => {
+  const rotated = [file("/var", SYSTEM, [100, 150]), file("/var", SYSTEM, [200, 201], 52)];
+  assert.equal(followed([...rotated, runtime]), "/var");
+});
