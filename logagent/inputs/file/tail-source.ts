@@ -94,8 +94,8 @@ export class TailSource {
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
   get dueMs(): number {
-    const isBusy =
-      this.shipping.topicTurns.isShipping || this.streams.draining.size > 0 || this.#scanner.mayOpenMore;
+    const mayOpen = this.#scanner.mayOpenMore || this.#scanner.mayOpenArchives;
+    const isBusy = this.shipping.topicTurns.isShipping || this.streams.draining.size > 0 || mayOpen;
     const { polledAtMs } = this.#tailer;
     const busyMs = isBusy ? nextPollMs({ grownAtMs: polledAtMs }, polledAtMs) : Number.POSITIVE_INFINITY;
     return Math.min(
@@ -182,6 +182,8 @@ export class TailSource {
       if (isSearchDue && this.#newestBarrier !== this.#watermark.scanned) await this.#findEnds();
       else if (isScanDue) await this.#scan();
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
+      else if (this.#scanner.mayOpenArchives)
+        await this.#runAsScan((options) => this.#scanner.openArchives(options));
     } finally {
       // Open files are still read if the scan fails.
       await this.#pollFiles();
@@ -393,25 +395,29 @@ export class TailSource {
     await this.#tailer.pollDue();
   }
 
-  /** Scans when the task has its turn. Does nothing if the task stops meanwhile. */
   async #scan(): Promise<void> {
-    const { clock, scans } = this.#context.deps;
-    const { signal } = this.#stopping;
-    const scan = async () => {
+    const { clock } = this.#context.deps;
+    await this.#runAsScan(async (options) => {
       const [beganAtMs, cpuBeforeMs = 0] = [clock.monotonicMs(), clock.cpuMs?.()];
       try {
-        await this.#scanner.scan({ signal });
+        await this.#scanner.scan(options);
       } finally {
         const endedAtMs = clock.monotonicMs();
         const cpuMs = clock.cpuMs && clock.cpuMs() - cpuBeforeMs;
         const isStale = this.#scanner.stalePaths.length > 0;
         this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale });
       }
-    };
+      this.#context.problems.clear("scan");
+    });
+  }
+
+  /** Runs `work` when the task has its turn, and polls the active files meanwhile. Does nothing if the task stops first. */
+  async #runAsScan(work: (options: Abortable) => Promise<void>): Promise<void> {
+    const { clock, scans } = this.#context.deps;
+    const { signal } = this.#stopping;
     this.#tailer.scanStarted();
     try {
-      await scans.run(scan, { signal, isLarge: this.#scanner.planner.isLarge });
-      this.#context.problems.clear("scan");
+      await scans.run(() => work({ signal }), { signal, isLarge: this.#scanner.planner.isLarge });
     } catch (error) {
       if (signal.aborted) return;
       if (errorCode(error) === undefined) throw error;

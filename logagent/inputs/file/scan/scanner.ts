@@ -43,6 +43,8 @@ export class Scanner {
   #visitsLeft = 0;
   /** The steps of a wide task's last scan that lacked only a descriptor. */
   readonly #deferred = new Set<Step>();
+  /** The archives of the last scan that had no slot to be decompressed, in the order of its plan. */
+  readonly #waitingArchives = new Map<Opening, Checkpoint>();
   #isMarked = false;
   /** When the last plan was made, in monotonic milliseconds. */
   #plannedAtMs = 0;
@@ -87,6 +89,29 @@ export class Scanner {
     this.#streams.series.link();
   }
 
+  get mayOpenArchives(): boolean {
+    const [next] = this.#waitingArchives.keys();
+    return next !== undefined && this.#streams.hasSlotFor(next.stream, "decompressed");
+  }
+
+  /** Like `openMore`, while slots are free. Otherwise each few archives would cost a search of all. Rejects with the signal's reason. */
+  async openArchives(options: Abortable): Promise<void> {
+    for (const [opening, checkpoint] of this.#waitingArchives) {
+      const { stream } = opening;
+      if (!this.mayOpenArchives) break;
+      this.#waitingArchives.delete(opening);
+      const isWaiting = this.#streams.of(checkpoint) === stream && stream.state === "queued";
+      const result =
+        isWaiting && this.#context.owns(checkpoint)
+          ? await this.#openCopy(opening, checkpoint, options)
+          : undefined;
+      if (result !== undefined && result.state !== "changed") this.#enter(result);
+      // Only a search can tell what has happened, and newer archives must not overtake this one.
+      if (result?.state !== "reading") this.#waitingArchives.clear();
+    }
+    this.#streams.series.link();
+  }
+
   /** Rejects with the signal's reason. */
   async scan(options: Abortable): Promise<void> {
     const streams = this.#streams;
@@ -99,6 +124,7 @@ export class Scanner {
     if (deps.held !== undefined) takeHeldFiles(deps.held, streams);
     const hasLeftovers = orphans.length + this.#deferred.size + this.#racedScans.size > 0;
     this.#deferred.clear();
+    this.#waitingArchives.clear();
     let scanPlan = names && !hasLeftovers ? await this.planner.planWithin(names, options) : undefined;
     if (scanPlan === undefined) {
       scanPlan = await this.planner.plan(options);
@@ -227,6 +253,7 @@ export class Scanner {
     if (hasSlot && opening.hasTurn && this.#askForTurn(stream))
       return await (isBuffered ? openBuffered : openArchive)(opening, checkpoint, streams, options);
     if (!hasSlot) stream.lacks = "slot";
+    if (!hasSlot && !isBuffered && !opening.isRaced) this.#waitingArchives.set(opening, checkpoint);
     if (!isBuffered) streams.archives.hold(stream, file);
     return { stream, state: "queued" };
   }

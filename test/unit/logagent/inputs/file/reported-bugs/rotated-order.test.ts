@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/task/streams.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
@@ -107,6 +107,43 @@ suite("files that are rotated while the agent is down arrive in order", () => {
     const lines = fixture.sink.lines().slice(before);
     assert.deepEqual(lines, numbered("app", 10, 10 * (count + 1)));
     assert.deepEqual(losses(fixture), []);
+    await fixture.stop(running);
+  });
+});
+
+suite("archives that wait for a slot", () => {
+  const count = DECOMPRESSED_MAX + 6;
+  const all = numbered("app", 10, 10 * (count + 1));
+
+  /** Starts the agent after a stop with more rotations than slots, and lets it scan once. */
+  async function afterOneScan(fixture: SourceFixture): Promise<Running> {
+    writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+    let running = fixture.start({ path: fixture.path("app.log") });
+    await fixture.step(running);
+    running = await whileDown(fixture, running, () => writeRotated(fixture, count, 10, upTo(count)));
+    await fixture.step(running);
+    running.context.timing.nextMs = Number.POSITIVE_INFINITY;
+    return running;
+  }
+
+  test("are shipped without another scan [slow]", async () => {
+    await using fixture = await openCase();
+    const running = await afterOneScan(fixture);
+    await fixture.run(running, 60_000);
+    assert.equal(running.context.timing.scans, 1);
+    assert.deepEqual([fixture.sink.lines().slice(10), losses(fixture)], [all, []]);
+    await fixture.stop(running);
+  });
+
+  test("are not overtaken if they are renamed meanwhile [slow]", async () => {
+    await using fixture = await openCase();
+    const running = await afterOneScan(fixture);
+    for (const nth of upTo(count).reverse().slice(0, -2))
+      renameSync(fixture.path(`${NAMES(nth)}.gz`), fixture.path(`${NAMES(nth + 1)}.gz`));
+    await fixture.run(running, 60_000);
+    running.context.timing.hurry();
+    await fixture.run(running, 60_000);
+    assert.deepEqual([fixture.sink.lines().slice(10), losses(fixture)], [all, []]);
     await fixture.stop(running);
   });
 });
