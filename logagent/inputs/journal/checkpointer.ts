@@ -153,7 +153,7 @@ export function progressFile(disk: Disk, path: string): VersionedFile<Owner & Jo
 
 function encoded({ position, ...rest }: Owner & JournalProgress): StoredCursor {
   if (position === undefined) return rest;
-  const { last, abandoned } = position;
+  const { last, sameTimeBefore, abandoned } = position;
   const at = last && new Date(last.timeUs / 1000).toISOString();
   const earlier = [...position.lastBySeqnumId.values()].map(({ text }) => text);
   return {
@@ -161,6 +161,7 @@ function encoded({ position, ...rest }: Owner & JournalProgress): StoredCursor {
     place: {
       cursor: last?.text,
       at,
+      sameTimeBefore,
       earlier,
       history: Object.fromEntries(position.initialTails),
       givenUp: abandoned,
@@ -176,6 +177,7 @@ function decoded({ place, ...rest }: StoredCursor): Owner & JournalProgress {
     ...rest,
     position: {
       last,
+      sameTimeBefore: place.sameTimeBefore ?? 0,
       lastBySeqnumId,
       initialTails: new Map(Object.entries(place.history)),
       abandoned: place.givenUp,

@@ -29,6 +29,8 @@ const storedSchema = z.object({
       cursor: cursor.optional(),
       /** Timestamp of the journal entry at the cursor. Informational only. */
       at: z.string().optional(),
+      /** Absent before 0.6.0. */
+      sameTimeBefore: count.optional(),
       earlier: z.array(cursor),
       history: z.record(z.string(), count),
       givenUp: z.array(z.string()).readonly(),

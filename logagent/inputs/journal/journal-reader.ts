@@ -228,7 +228,7 @@ export class JournalReader {
       seek,
       isOnce,
       isReread,
-      deduplicator: new FlushDeduplicator(seek.needsCopy ? position.last : undefined),
+      deduplicator: new FlushDeduplicator(seek.needsCopy ? position : undefined),
       seqnumId: new Set(files.map(({ seqnumId }) => seqnumId)),
       hasOutput: false,
       hasNewOutput: false,
@@ -266,6 +266,8 @@ export class JournalReader {
       if (!run.seqnumId.has(cursor.seqnumId)) {
         // journalctl follows a new symlink immediately. The scan throws if it leads outside `allow`.
         files ??= await scan();
+        // journald may have written to /var before it began this file in /run.
+        if (filesToFollow(processor.progress.position, files)[0]?.directory !== run.directory) return false;
         run.seqnumId.add(cursor.seqnumId);
       }
       if (wasRead(run.position, cursor)) continue;

@@ -17,7 +17,7 @@ import { JournalProcessor, type ProcessorDeps } from "./journal-processor.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
-import { backlogOf, initialPosition, unreadFiles } from "./position.ts";
+import { backlogOf, initialPosition, type JournalPosition, pendingFiles } from "./position.ts";
 
 /** The stats count all journal entries, including those that the filters exclude. */
 export interface JournalStats {
@@ -130,14 +130,14 @@ class RunningJournalTask implements JournalTask {
     const isRestart = this.#target?.goal?.kind === "restart";
     if (files !== undefined)
       this.#reading?.reader.expireHeld(files, isRestart ? RESTART_HOLD_MS : FINAL_HOLD_MS);
-    return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
+    return this.#shipper.catchUp(position && files && this.#bytesLeft(position, files));
   }
 
   watermark(newest: Barrier): TaskWatermark {
     const position = this.#ackedPosition;
     if (newest !== this.#scanned && position !== undefined && this.#stopped === undefined)
       this.#notingEnd ??= this.#noteEnd(newest);
-    const lag = position && this.#ends.lag((files) => unreadFiles(position, files).length === 0);
+    const lag = position && this.#ends.lag((files) => this.#bytesLeft(position, files) === 0);
     if (lag !== undefined && newest.isUrgent) this.#deps.flush?.hurry();
     return { scanned: this.#scanned, lags: lag === undefined ? [] : [lag] };
   }
@@ -152,9 +152,14 @@ class RunningJournalTask implements JournalTask {
     const { bytesRead, bytesAcked } = this.#shipper.totals;
     const position = this.#ackedPosition;
     const files = this.#target?.files;
-    const isDrained = position !== undefined && files !== undefined && backlogOf(position, files).bytes === 0;
+    const isDrained = position !== undefined && files !== undefined && this.#bytesLeft(position, files) === 0;
     const isFinal = isLastRun(this.#deps.stopGoal?.()) && isDrained;
     await this.#checkpointer.write(bytesRead > bytesAcked ? "behind" : isFinal ? "final" : undefined);
+  }
+
+  /** Zero only if the position has passed all of an `earlier` scan. */
+  #bytesLeft(position: JournalPosition, earlier: readonly JournalFile[]): number {
+    return backlogOf(position, pendingFiles(position, { earlier, present: this.#files })).bytes;
   }
 
   /** Does nothing if a part of the journal is unreadable. The reader and the watchdog report that. */

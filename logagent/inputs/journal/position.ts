@@ -1,10 +1,12 @@
-import { type Cursor, cursorAt } from "./cursor.ts";
+import { type Cursor, cursorAt, isAtSameTime } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
 
 /** How far a task has read the journal. Immutable. */
 export interface JournalPosition {
   /** The last entry read, if any. */
   readonly last: Cursor | undefined;
+  /** At least this many entries just before `last` have its timestamp. One of them may equal it in all but its seqnum. */
+  readonly sameTimeBefore: number;
   /** The last entry read for each seqnum ID. For its own seqnum ID, `last` takes precedence. */
   readonly lastBySeqnumId: ReadonlyMap<string, Cursor>;
   /** The tail seqnum of each seqnum ID when the task first started. Holes below it predate the task. */
@@ -31,7 +33,8 @@ export function initialPosition(files: readonly JournalFile[], from: "beginning"
   const [newest] = [...lastBySeqnumId.values()]
     .filter(({ timeUs }) => timeUs > 0)
     .sort((a, b) => b.timeUs - a.timeUs);
-  return { last: from === "end" ? newest : undefined, lastBySeqnumId, initialTails, abandoned: [] };
+  const last = from === "end" ? newest : undefined;
+  return { last, sameTimeBefore: 0, lastBySeqnumId, initialTails, abandoned: [] };
 }
 
 export function lastCursorOf(
@@ -47,7 +50,9 @@ export function advancedTo(position: JournalPosition, cursor: Cursor): JournalPo
   const lastBySeqnumId = isSame
     ? position.lastBySeqnumId
     : new Map(position.lastBySeqnumId).set(last.seqnumId, last);
-  return { last: cursor, lastBySeqnumId, initialTails, abandoned };
+  const isInBatch = isSame && last?.seqnum === cursor.seqnum - 1 && isAtSameTime(last, cursor);
+  const sameTimeBefore = isInBatch ? position.sameTimeBefore + 1 : 0;
+  return { last: cursor, sameTimeBefore, lastBySeqnumId, initialTails, abandoned };
 }
 
 /** Whether the entry was already read. After a power loss, journald may reuse a seqnum in a later boot. */
@@ -69,7 +74,7 @@ export function isPastFiles({ last }: JournalPosition, files: readonly JournalFi
 export function pruned(position: JournalPosition, files: readonly JournalFile[]): JournalPosition {
   const present = new Set(files.flatMap((file) => [tailKeyOf(file), file.seqnumId]));
   return {
-    last: position.last,
+    ...position,
     lastBySeqnumId: new Map([...position.lastBySeqnumId].filter(([seqnumId]) => present.has(seqnumId))),
     initialTails: new Map([...position.initialTails].filter(([seqnumId]) => present.has(seqnumId))),
     abandoned: position.abandoned.filter((end) => present.has(end)),
@@ -87,6 +92,22 @@ export function unreadFiles(
       file.tail.seqnum > (lastCursorOf(position, file.seqnumId)?.seqnum ?? 0) &&
       !position.abandoned.includes(tailKeyOf(file)),
   );
+}
+
+/**
+ * Those files of an `earlier` scan that the position has yet to pass. A flush renumbers entries, so no seqnum ever reaches the end of
+ * a file that it has removed. A later entry of the same boot then shows that the copies are read.
+ */
+export function pendingFiles(
+  position: JournalPosition,
+  { earlier, present }: Readonly<Record<"earlier" | "present", readonly JournalFile[]>>,
+): readonly JournalFile[] {
+  const { last } = position;
+  const isPassed = ({ seqnumId, tail }: JournalFile) =>
+    last?.bootId === tail.bootId &&
+    last.monotonicUs > tail.monotonicUs &&
+    !present.some((file) => file.seqnumId === seqnumId);
+  return unreadFiles(position, earlier).filter((file) => !isPassed(file));
 }
 
 /** Includes the tail seqnum, so that an abandoned file is read again when it grows. */

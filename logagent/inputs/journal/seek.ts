@@ -1,4 +1,4 @@
-import { type Cursor, parseCursor, withoutSeqnum } from "./cursor.ts";
+import { type Cursor, hasHash, isAtSameTime, parseCursor, withoutSeqnum } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./position.ts";
@@ -55,7 +55,7 @@ function isRenumbered(start: Cursor | undefined, first: Cursor): boolean {
 export interface ParsedEntry {
   readonly record: JournalRecord;
   readonly cursor: Cursor;
-  /** This is the last entry that was read, renumbered by a flush. */
+  /** This entry was read or skipped before a flush renumbered it. */
   readonly isCopy: boolean;
 }
 
@@ -67,20 +67,29 @@ export interface ParsedEntry {
 export class FlushDeduplicator {
   /** Undefined once the search is over. */
   #last: Cursor | undefined;
+  readonly #sameTimeBefore: number;
   readonly #held: ParsedEntry[] = [];
 
-  /** `last` is the entry whose copy is expected, if any. */
-  constructor(last: Cursor | undefined) {
-    this.#last = last;
+  /** Pass the position if the copy of its last entry is expected. */
+  constructor(position: JournalPosition | undefined) {
+    this.#last = position?.last;
+    this.#sameTimeBefore = position?.sameTimeBefore ?? 0;
   }
 
   /** Filters the output of one journalctl run. If the copy never appears, the entries held back are yielded too. */
   *unread(records: readonly JournalRecord[]): Generator<ParsedEntry> {
     for (const record of records) {
       const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
-      const entry = { record, cursor, isCopy: this.#last !== undefined && isCopyOf(this.#last, cursor) };
+      const last = isAtSameTime(this.#last, cursor) ? this.#last : undefined;
+      // `from: end` has taken the cursor from a header, so all lines with its timestamp are old.
+      if (last !== undefined && !hasHash(last)) {
+        yield { record, cursor, isCopy: true };
+        continue;
+      }
+      const mayBeCopy = last !== undefined && this.#held.length >= this.#sameTimeBefore;
+      const entry = { record, cursor, isCopy: mayBeCopy && withoutSeqnum(last) === withoutSeqnum(cursor) };
       if (entry.isCopy) this.#held.length = 0;
-      else if (isAtSameTime(this.#last, cursor) && this.#held.length < HELD_ENTRIES_MAX) {
+      else if (last !== undefined && this.#held.length < HELD_ENTRIES_MAX) {
         this.#held.push(entry);
         continue;
       }
@@ -101,13 +110,4 @@ function mayBeFlushed(last: Cursor, files: readonly JournalFile[]): boolean {
       last.timeUs <= tail.timeUs &&
       (seqnumId === last.seqnumId ? head.timeUs < last.timeUs : head.timeUs <= last.timeUs),
   );
-}
-
-function isAtSameTime(last: Cursor | undefined, { bootId, timeUs }: Cursor): boolean {
-  return last?.timeUs === timeUs && last.bootId === bootId;
-}
-
-/** A prefix match, because a cursor built from a file header lacks the trailing entry hash. */
-function isCopyOf(original: Cursor, cursor: Cursor): boolean {
-  return `${withoutSeqnum(cursor)};`.startsWith(`${withoutSeqnum(original)};`);
 }

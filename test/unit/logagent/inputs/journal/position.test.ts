@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { cursorAt } from "../../../../../logagent/inputs/journal/cursor.ts";
 import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
-import { filesToFollow, initialPosition } from "../../../../../logagent/inputs/journal/position.ts";
+import {
+  advancedTo,
+  filesToFollow,
+  initialPosition,
+  pendingFiles,
+} from "../../../../../logagent/inputs/journal/position.ts";
 
 const [RUNTIME, SYSTEM, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
 
@@ -48,4 +54,17 @@ test("unread entries in /var from before the boot are not taken for a flush", ()
 test("new entries in /var end the wait for a flush that has failed", () => {
   const rotated = [file("/var", SYSTEM, [100, 150]), file("/var", SYSTEM, [200, 201], 52)];
   assert.equal(followed([...rotated, runtime]), "/var");
+});
+
+test("a flushed file is passed only once it is gone, and a later entry of its boot is read", () => {
+  const copy = file("/var", SYSTEM, [100, 250]);
+  const isPending = (monotonicUs: number, present: JournalFile[], bootId = BOOT) => {
+    const cursor = cursorAt({ seqnumId: SYSTEM, seqnum: 1, timeUs: 500 }, { bootId, monotonicUs });
+    const position = advancedTo(initialPosition([runtime], "beginning"), cursor);
+    return pendingFiles(position, { earlier: [runtime], present }).length > 0;
+  };
+  assert.equal(isPending(200, [copy]), false);
+  assert.equal(isPending(199, [copy]), true);
+  assert.equal(isPending(200, [copy, runtime]), true);
+  assert.equal(isPending(200, [copy], "d".repeat(32)), true);
 });
