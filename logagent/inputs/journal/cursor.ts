@@ -29,9 +29,9 @@ export function isAtSameTime(one: Cursor | undefined, { bootId, timeUs }: Cursor
   return one?.timeUs === timeUs && one.bootId === bootId;
 }
 
-/** False for a cursor that was built from a file header. */
-export function hasHash({ text }: Cursor): boolean {
-  return text.includes(";x=");
+/** Whether `cursorAt()` has built it, so that it lacks the entry's hash. */
+export function isFromHeader({ text }: Cursor): boolean {
+  return !text.includes(";x=");
 }
 
 /** Builds the cursor of an entry that is known only from a file header. */

@@ -1,6 +1,6 @@
 import type { Cursor } from "./cursor.ts";
 import type { JournalFile } from "./file-header.ts";
-import { type JournalPosition, lastCursorOf } from "./position.ts";
+import { type JournalPosition, lastCursorOf, partialCopies } from "./position.ts";
 
 /**
  * Why seqnums are missing.
@@ -35,6 +35,10 @@ export function classifyGap(
   files: readonly JournalFile[],
 ): GapKind {
   const first = cursor.seqnum - missing;
+  // Since systemd 254, the copies of a failed flush use up seqnums.
+  const endsGap = ({ seqnumId, tail }: JournalFile) =>
+    seqnumId === cursor.seqnumId && tail.seqnum === cursor.seqnum - 1;
+  if (partialCopies(position, files).some(endsGap)) return "harmless";
   const filled = files.filter(({ entries }) => entries > 0);
   const sameId = filled.filter(({ seqnumId }) => seqnumId === cursor.seqnumId);
   if (sameId.every(({ head }) => first < head.seqnum))

@@ -53,7 +53,7 @@ export class JournalScanner {
   async scan(): Promise<JournalScan> {
     const failures: unknown[] = [];
     let known = new Map<string, JournalFile>();
-    // journald moves entries from /run to /var. A scan in the opposite order could miss them in both.
+    // Scan /run first, or a flush in between could hide its entries. But list /var first, which is read first.
     for (const directory of (await this.#directories()).toReversed())
       known = new Map([...(await this.#filesIn(directory, failures)), ...known]);
     this.#known = known;

@@ -126,18 +126,22 @@ class RunningJournalTask implements JournalTask {
 
   catchUp(): Backlog {
     const position = this.#ackedPosition;
-    const files = position && this.#targetFiles();
+    const target = position && this.#targetFiles();
+    const files = position && target && this.#pending(position, target);
     const isRestart = this.#target?.goal?.kind === "restart";
-    if (files !== undefined)
-      this.#reading?.reader.expireHeld(files, isRestart ? RESTART_HOLD_MS : FINAL_HOLD_MS);
-    return this.#shipper.catchUp(position && files && this.#bytesLeft(position, files));
+    const reading = this.#reading;
+    if (target !== undefined && reading !== undefined) {
+      const unread = this.#pending(reading.processor.progress.position, target);
+      reading.reader.expireHeld(unread, isRestart ? RESTART_HOLD_MS : FINAL_HOLD_MS);
+    }
+    return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
   }
 
   watermark(newest: Barrier): TaskWatermark {
     const position = this.#ackedPosition;
     if (newest !== this.#scanned && position !== undefined && this.#stopped === undefined)
       this.#notingEnd ??= this.#noteEnd(newest);
-    const lag = position && this.#ends.lag((files) => this.#bytesLeft(position, files) === 0);
+    const lag = position && this.#ends.lag((files) => this.#pending(position, files).length === 0);
     if (lag !== undefined && newest.isUrgent) this.#deps.flush?.hurry();
     return { scanned: this.#scanned, lags: lag === undefined ? [] : [lag] };
   }
@@ -152,14 +156,14 @@ class RunningJournalTask implements JournalTask {
     const { bytesRead, bytesAcked } = this.#shipper.totals;
     const position = this.#ackedPosition;
     const files = this.#target?.files;
-    const isDrained = position !== undefined && files !== undefined && this.#bytesLeft(position, files) === 0;
+    const isDrained =
+      position !== undefined && files !== undefined && this.#pending(position, files).length === 0;
     const isFinal = isLastRun(this.#deps.stopGoal?.()) && isDrained;
     await this.#checkpointer.write(bytesRead > bytesAcked ? "behind" : isFinal ? "final" : undefined);
   }
 
-  /** Zero only if the position has passed all of an `earlier` scan. */
-  #bytesLeft(position: JournalPosition, earlier: readonly JournalFile[]): number {
-    return backlogOf(position, pendingFiles(position, { earlier, present: this.#files })).bytes;
+  #pending(position: JournalPosition, earlier: readonly JournalFile[]): readonly JournalFile[] {
+    return pendingFiles(position, { earlier, present: this.#files });
   }
 
   /** Does nothing if a part of the journal is unreadable. The reader and the watchdog report that. */

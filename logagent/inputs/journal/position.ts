@@ -5,7 +5,7 @@ import type { JournalFile } from "./file-header.ts";
 export interface JournalPosition {
   /** The last entry read, if any. */
   readonly last: Cursor | undefined;
-  /** At least this many entries just before `last` have its timestamp. One of them may equal it in all but its seqnum. */
+  /** At least this many entries just before `last` have its timestamp. After a flush, only this count tells its copy from that of an equal line. */
   readonly sameTimeBefore: number;
   /** The last entry read for each seqnum ID. For its own seqnum ID, `last` takes precedence. */
   readonly lastBySeqnumId: ReadonlyMap<string, Cursor>;
@@ -86,11 +86,30 @@ export function unreadFiles(
   position: JournalPosition,
   files: readonly JournalFile[],
 ): readonly JournalFile[] {
+  const copies = partialCopies(position, files);
   return files.filter(
     (file) =>
       file.entries > 0 &&
+      !copies.includes(file) &&
       file.tail.seqnum > (lastCursorOf(position, file.seqnumId)?.seqnum ?? 0) &&
       !position.abandoned.includes(tailKeyOf(file)),
+  );
+}
+
+/**
+ * The files in /var that end with copies of entries that were read from /run, because a flush is under way or has failed. Until it
+ * has copied the last entry read, they can't be told from new entries. `files` lists /run last.
+ */
+export function partialCopies(
+  { last }: JournalPosition,
+  files: readonly JournalFile[],
+): readonly JournalFile[] {
+  const runtime = files.at(-1)?.directory;
+  const sources = files.filter(({ directory, entries }) => directory === runtime && entries > 0);
+  if (last === undefined || !sources.some(({ seqnumId }) => seqnumId === last.seqnumId)) return [];
+  const fromUs = Math.min(...sources.map(({ head }) => head.timeUs));
+  return files.filter(
+    ({ directory, tail }) => directory !== runtime && fromUs <= tail.timeUs && tail.timeUs < last.timeUs,
   );
 }
 
@@ -156,25 +175,10 @@ export function filesToFollow(
   files: readonly JournalFile[],
 ): readonly JournalFile[] {
   const chosen =
-    flushSource(position, files) ??
     unreadFiles(position, files)[0] ??
-    files.find(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
+    files.findLast(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
     files.at(-1);
   return files.filter(({ directory }) => directory === chosen?.directory);
-}
-
-/**
- * A file in /run that journald is copying to /var, if the copy has not reached the last entry read. Until it has, the
- * copies of entries that were read can't be told from new entries. `files` lists /var before /run.
- */
-function flushSource(position: JournalPosition, files: readonly JournalFile[]): JournalFile | undefined {
-  const { last } = position;
-  const [target = [], source = []] = Map.groupBy(files, ({ directory }) => directory).values();
-  const copiedToUs = Math.max(...unreadFiles(position, target).map(({ tail }) => tail.timeUs));
-  if (last === undefined || copiedToUs >= last.timeUs) return undefined;
-  return source.find(
-    ({ seqnumId, entries, head }) => seqnumId === last.seqnumId && entries > 0 && head.timeUs <= copiedToUs,
-  );
 }
 
 /** Whether a power loss rolled the counter back below this seqnum. Seeking to it finds nothing, or a later entry. */

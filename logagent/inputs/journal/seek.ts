@@ -1,4 +1,4 @@
-import { type Cursor, hasHash, isAtSameTime, parseCursor, withoutSeqnum } from "./cursor.ts";
+import { type Cursor, isAtSameTime, isFromHeader, parseCursor, withoutSeqnum } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { isSeqnumRolledBack, type JournalPosition, startCursorOf } from "./position.ts";
@@ -82,7 +82,7 @@ export class FlushDeduplicator {
       const cursor = parseCursor(fieldOf(record, "__CURSOR") ?? "");
       const last = isAtSameTime(this.#last, cursor) ? this.#last : undefined;
       // `from: end` has taken the cursor from a header, so all lines with its timestamp are old.
-      if (last !== undefined && !hasHash(last)) {
+      if (last !== undefined && isFromHeader(last)) {
         yield { record, cursor, isCopy: true };
         continue;
       }

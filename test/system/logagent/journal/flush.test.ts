@@ -2,8 +2,12 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readSync } from "node:fs";
+import fs from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { test } from "node:test";
+import { compileAllowList } from "../../../../logagent/files/open.ts";
 import { HEADER_BYTES, parseHeader } from "../../../../logagent/inputs/journal/file-header.ts";
+import { JournalScanner } from "../../../../logagent/inputs/journal/journal-scanner.ts";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../../support/journal.ts";
 import { inNamespace } from "../../../support/namespace.ts";
 import { journalFixture, soon } from "./journal-fixture.ts";
@@ -109,6 +113,40 @@ inNamespace(import.meta.filename, () => {
       assert.deepEqual(task.watermark!(barrier).lags, []);
     });
     assert.equal(sink.lines().length, 20_000);
+  });
+
+  test("a flush that dies with journald holds up nothing", async (t) => {
+    await using crashing = await startJournald();
+    const { start, later } = journalFixture(t, new TestJournal(), null);
+    const { task, sink, hasReadAll, losses } = start(ENTRY);
+    print(numbered("m", 0, 20_000));
+    await later(() => assert.equal(sink.lines().length, 20_000));
+    await hasReadAll();
+    pauseInFlush(crashing.pid);
+    await crashing.kill();
+    await using _ = await restartJournald();
+    await soon(() => log(["last"]));
+    await later(() => assert.equal(sink.lines().at(-1), "last"));
+    const barrier = { wallMs: 0, monotonicMs: 0, isUrgent: true };
+    await later(() => assert.deepEqual(task.watermark!(barrier), { scanned: barrier, lags: [] }));
+    assert.deepEqual([sink.lines().length, losses()], [20_001, []]);
+  });
+
+  test("a flush between the scans of the two directories hides no file", async ({ mock }) => {
+    await using _ = await startJournald();
+    const { readdir } = fs;
+    let firstRoot: string | undefined;
+    const listing = mock.method(fs, "readdir", (...args: Parameters<typeof readdir>) => {
+      const root = String(args[0]).slice(0, "/run".length);
+      firstRoot ??= root;
+      if (root !== firstRoot) flush();
+      return readdir(...args);
+    });
+    syncBuiltinESMExports();
+    const { files } = await new JournalScanner(undefined, compileAllowList([])).scan();
+    listing.mock.restore();
+    syncBuiltinESMExports();
+    assert.equal(files[0]?.directory, `/var/log/journal/${MACHINE}`);
   });
 
   for (const isRestarted of [false, true])

@@ -2,11 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cursorAt } from "../../../../../logagent/inputs/journal/cursor.ts";
 import type { JournalFile } from "../../../../../logagent/inputs/journal/file-header.ts";
+import { classifyGap } from "../../../../../logagent/inputs/journal/gaps.ts";
 import {
   advancedTo,
   filesToFollow,
   initialPosition,
   pendingFiles,
+  unreadFiles,
 } from "../../../../../logagent/inputs/journal/position.ts";
 
 const [RUNTIME, SYSTEM, BOOT] = ["a".repeat(32), "c".repeat(32), "b".repeat(32)];
@@ -46,6 +48,21 @@ for (const [version, seqnumId, firstSeqnum] of [
       followed([file("/var", seqnumId, [100, timeUs], firstSeqnum), runtime]);
     assert.deepEqual([100, 198, 199, 250].map(copiedTo), ["/run", "/run", "/var", "/var"]);
   });
+
+test("the seqnums that a failed flush by systemd 254 has used up are no loss, but later ones are", () => {
+  const files = [file("/var", RUNTIME, [100, 119], 101), runtime, file("/run", RUNTIME, [300, 309], 121)];
+  const gapBefore = (seqnum: number) => {
+    const cursor = cursorAt({ seqnumId: RUNTIME, seqnum, timeUs: 300 }, { bootId: BOOT, monotonicUs: 300 });
+    return classifyGap(initialPosition([runtime], "end"), { cursor, missing: seqnum - 101 }, files);
+  };
+  assert.deepEqual([followed(files), gapBefore(121), gapBefore(122)], ["/run", "harmless", "not shown"]);
+});
+
+test("the copies of a failed flush stay read after journald has begun another file in /run", () => {
+  const next = file("/run", "e".repeat(32), [300, 309]);
+  const position = initialPosition([runtime, next], "end");
+  assert.deepEqual(unreadFiles(position, [file("/var", SYSTEM, [100, 119]), runtime, next]), []);
+});
 
 test("unread entries in /var from before the boot are not taken for a flush", () => {
   assert.equal(followed([file("/var", SYSTEM, [1, 50]), runtime]), "/var");
