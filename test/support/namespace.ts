@@ -15,9 +15,14 @@ const TEST_TIMEOUT_MS = TIMEOUT_MS + 20_000;
 
 /**
  * Reruns the test file in new mount and network namespaces, and calls `define` there. Fails with an explanation if
- * namespaces are unavailable. With `hasUsers`, the test can also run programs as other users.
+ * namespaces are unavailable. With `hasUsers`, the test can also run programs as other users. With `obeysModes`, its
+ * root user is denied what a file's mode denies to its owner.
  */
-export function inNamespace(file: string, define: () => void, { hasUsers = false } = {}): void {
+export function inNamespace(
+  file: string,
+  define: () => void,
+  { hasUsers = false, obeysModes = false } = {},
+): void {
   if (process.env[INSIDE] !== undefined) {
     mustRun("ip", "link", "set", "lo", "up");
     define();
@@ -32,7 +37,8 @@ export function inNamespace(file: string, define: () => void, { hasUsers = false
       `This test needs unshare (util-linux), and root or user namespaces: ${probe.error ?? probe.stderr}`,
     );
     const env = { [INSIDE]: "1", NODE_TEST_CONTEXT: undefined, PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
-    const { code, stdout, stderr } = await run("unshare", [...unshare, process.execPath, file], {
+    const limits = obeysModes ? ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] : [];
+    const { code, stdout, stderr } = await run("unshare", [...unshare, ...limits, process.execPath, file], {
       env,
       timeoutMs: TIMEOUT_MS,
     });

@@ -424,6 +424,11 @@ export class CandidateSearch {
       ? mayBeNew || hasNewArchive || orphans.length > 0
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
     const place = (named: Named) => this.#placedName(named, logPath);
+    // The number in `app.log.100` is no port if the log has that many files.
+    const isCounted =
+      file.name.isAppended &&
+      dirname(file.path) === dirname(logPath) &&
+      Number(file.name.suffix) <= known.length + unknown.length;
     const origin = mustRead
       ? await origins.of({
           ...file,
@@ -432,10 +437,9 @@ export class CandidateSearch {
           hasNewArchive,
           rivals: unknown,
           active: active?.checkpoint && active.place,
-          mayBeUnrelated: mayBeUnrelated(
-            { name: place(file), isCompressed: isArchive(file) },
-            known.map(place),
-          ),
+          mayBeUnrelated:
+            !isCounted &&
+            mayBeUnrelated({ name: place(file), isCompressed: isArchive(file) }, known.map(place)),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;

@@ -375,7 +375,8 @@ export class Origins {
       if (checkpoint.fingerprint.length > 0) return false;
       // An archive with lines and the empty file's mtime may be the copy that was made before the truncation.
       const isSameTime = hasMtimeOf(stats, checkpoint);
-      const madeAtMs = isSameTime ? msOf(stats.mtimeNs) : copiedAtMs(stats);
+      const wasUnreadable = checkpoint.doubted !== undefined;
+      const madeAtMs = isSameTime && !wasUnreadable ? msOf(stats.mtimeNs) : copiedAtMs(stats);
       const isLater = madeAtMs >= lastAtPathMs(this.#comparable(checkpoint));
       return (
         (isLater || (isSameTime && head.length === 0)) &&

@@ -120,6 +120,7 @@ function applyCopy(
       archive: stats,
       end: digest,
       hasFile: !isOriginalGone,
+      isFinal: !precedesLastSighting(copy, checkpoint),
       sentTo,
     });
     const stream = streams.of(checkpoint);
@@ -191,13 +192,17 @@ function mayBeOutdated({ stats }: NamedFile, checkpoint: Checkpoint): boolean {
 }
 
 /** Whether a deleted log was still at its path after the copy was made, so that the copy doesn't show where it ended. */
-function outlivedCopy(checkpoint: Checkpoint, { stats }: NamedFile, { deps }: SourceContext): boolean {
+function outlivedCopy(checkpoint: Checkpoint, copy: NamedFile, { deps }: SourceContext): boolean {
   // A file in the disk buffer was open when it was deleted.
   if (deps.registry.buffer.copies.endOf(checkpoint) > 0) return false;
   const mayHaveGrown = checkpoint.writes === "expected" && !isIdle(checkpoint, deps.clock.wallMs());
+  return mayHaveGrown && precedesLastSighting(copy, checkpoint);
+}
+
+function precedesLastSighting({ stats }: NamedFile, checkpoint: Checkpoint): boolean {
   // gzip creates its archive first, and sets the log's mtime on it last, so only the ctime shows when it finished.
   const finishedAtMs = keepsMtime(stats) ? msOf(stats.ctimeNs) : copiedAtMs(stats);
-  return mayHaveGrown && wasAtPath(checkpoint) && finishedAtMs < lastAtPathMs(checkpoint);
+  return wasAtPath(checkpoint) && finishedAtMs < lastAtPathMs(checkpoint);
 }
 
 /** A rotated file that no poll has seen. */
@@ -219,6 +224,9 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
       fingerprint: hashOf(origin.head),
     });
     if (origin.emptyOrphan !== undefined) {
+      // Of an unreadable file, only the size is known. A shorter archive is a backup, and the rest is lost.
+      const { seen, doubted = seen } = origin.emptyOrphan;
+      if (doubted > 0) streams.dispatch(checkpoint, { kind: "unreadable", size: doubted });
       streams.dispatch(origin.emptyOrphan, { kind: "forgotten" });
       findings.scanResults.delete(origin.emptyOrphan.id);
     }

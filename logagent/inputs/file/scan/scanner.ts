@@ -94,7 +94,7 @@ export class Scanner {
     return next !== undefined && this.#streams.hasSlotFor(next.stream, "decompressed");
   }
 
-  /** Like `openMore`, while slots are free. Otherwise each few archives would cost a search of all. Rejects with the signal's reason. */
+  /** Continues the last plan while slots are free, because a search visits every waiting archive. Rejects with the signal's reason. */
   async openArchives(options: Abortable): Promise<void> {
     for (const [opening, checkpoint] of this.#waitingArchives) {
       const { stream } = opening;
@@ -143,7 +143,8 @@ export class Scanner {
     const { racedPaths } = findings;
     if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
     // The next run starts the blind window of each unknown path at this time, so only a sure scan may advance it.
-    if (!this.#isMarked && (racedPaths.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
+    const isSure = () => scanPlan.hasSearched && racedPaths.size === 0 && !this.planner.mayMissFiles;
+    if (!this.#isMarked && (isSure() || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }

@@ -120,12 +120,16 @@ export type StreamEvent =
       readonly file: (FileIdentity & { readonly mtimeMs: number }) | undefined;
       readonly atMs: number;
     }
-  /** `end` is undefined if the archive cannot be decompressed. `hasFile`: the original still exists. */
+  /**
+   * `end` is undefined if the archive cannot be decompressed. `hasFile`: the original still exists. `isFinal`: the archive was
+   * made after the original was last seen at its path.
+   */
   | {
       readonly kind: "archiveFound";
       readonly archive: FileIdentity;
       readonly end: CopyEnd | undefined;
       readonly hasFile: boolean;
+      readonly isFinal?: boolean;
       readonly sentTo: number;
     }
   /** The stream is shipped, and this archive has exactly its bytes. */
@@ -376,6 +380,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       if (event.hasFile) return;
       next.location = "archived";
       if (end === undefined) return;
+      // A file that was reported as gone is back, unless the archive lacks some of the lost bytes.
+      const hasAll = event.isFinal === true && end.size >= changes.seen + changes.account.lost;
+      if (hasAll && before.presence === "missing" && changes.truncatedBy === undefined)
+        changes.presence = "present";
       // Lines written after the copy was made may have been sent already.
       if (end.size >= event.sentTo) endAt(next, end);
       endWrites(changes);

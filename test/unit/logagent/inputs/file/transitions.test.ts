@@ -93,6 +93,23 @@ suite("transition()", () => {
     assert.deepEqual([losses, checkpoint.id, checkpoint.offset], [[], "a", 120]);
   });
 
+  test("a file that was reported as gone is back only in a final archive with all the lost bytes", () => {
+    const presenceAfter = (size: number, isFinal: boolean) => {
+      const found = {
+        archive: ARCHIVE,
+        end: { size, tail: hash("end") },
+        hasFile: false,
+        sentTo: 40,
+        isFinal,
+      };
+      const gone = [{ kind: "vanished" }, { kind: "searchEnded", sentTo: 40 }] as const;
+      return run(...gone, { kind: "archiveFound", ...found }).checkpoint.presence;
+    };
+    assert.equal(presenceAfter(100, true), "present");
+    assert.equal(presenceAfter(99, true), "missing");
+    assert.equal(presenceAfter(100, false), "missing");
+  });
+
   test("reports the bytes written during an unmount as one possible loss, unless the volume is destroyed", () => {
     const unmounted = { kind: "unmounted", savedTo: 80, sizeWhenDue: 70, mayReturn: true } as const;
     assert.deepEqual(run(unmounted).losses, [[80, "unknown"]]);

@@ -147,3 +147,16 @@ suite("archives that wait for a slot", () => {
     await fixture.stop(running);
   });
 });
+
+test("a short log resumes in app.log.100.gz, whose number is no port [slow]", async () => {
+  await using fixture = await openCase();
+  const count = 100;
+  writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
+  let running = fixture.start({ path: fixture.path("app.log") });
+  await fixture.step(running);
+  running = await whileDown(fixture, running, () => writeRotated(fixture, count, 10, upTo(count).reverse()));
+  const all = numbered("app", 0, 10 * (count + 2));
+  await untilArrived(fixture, running, all.length);
+  assert.deepEqual([fixture.sink.lines(), losses(fixture)], [all, []]);
+  await fixture.stop(running);
+});
