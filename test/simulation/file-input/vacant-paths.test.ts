@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { DECOMPRESSED_MAX } from "../../../logagent/inputs/file/task/streams.ts";
 import type { Operation } from "./scenario.ts";
 import {
   ackAll,
@@ -207,4 +208,13 @@ test("a job's log that gets an end mark while no agent runs is reported once", a
   ];
   await assertHolds({ ops });
   assert.equal((await simulate({ ops })).losses, 1);
+});
+
+test("more unseen archives than an entry decompresses at once are shipped, also across a crash [slow]", async () => {
+  const rotation = [append, { op: "wait", ms: 100 }, rotate, { op: "compress" }] as const;
+  const unseen = Array.from({ length: DECOMPRESSED_MAX + 3 }, () => rotation).flat();
+  const betweenScans = Array.from({ length: 8 }, () => [{ op: "poll", ms: 100 } as const, ackAll]).flat();
+  const crash = { op: "crash", afterDiskCalls: 1 } as const;
+  const ops = [...shipped, stop, ...unseen, start, poll, ...betweenScans, crash];
+  await assertHolds({ naming: "dated", ops }, { isLossless: true });
 });
