@@ -106,7 +106,7 @@ export function partialCopies(
 ): readonly JournalFile[] {
   const runtime = files.at(-1)?.directory;
   const sources = files.filter(({ directory, entries }) => directory === runtime && entries > 0);
-  if (last === undefined || !sources.some(({ seqnumId }) => seqnumId === last.seqnumId)) return [];
+  if (last === undefined || !sources.some((file) => holds(file, last))) return [];
   const fromUs = Math.min(...sources.map(({ head }) => head.timeUs));
   return files.filter(
     ({ directory, tail }) => directory !== runtime && fromUs <= tail.timeUs && tail.timeUs < last.timeUs,
@@ -176,7 +176,8 @@ export function filesToFollow(
 ): readonly JournalFile[] {
   const chosen =
     unreadFiles(position, files)[0] ??
-    files.findLast(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
+    files.find((file) => holds(file, position.last)) ??
+    files.find(({ seqnumId }) => seqnumId === position.last?.seqnumId) ??
     files.at(-1);
   return files.filter(({ directory }) => directory === chosen?.directory);
 }
@@ -185,6 +186,12 @@ export function filesToFollow(
 export function isSeqnumRolledBack({ seqnumId, seqnum }: Cursor, files: readonly JournalFile[]): boolean {
   const sameId = files.filter((file) => file.seqnumId === seqnumId);
   return sameId.length > 0 && sameId.every(({ tail }) => tail.seqnum < seqnum);
+}
+
+function holds({ seqnumId, entries, head, tail }: JournalFile, entry: Cursor | undefined): boolean {
+  return (
+    entries > 0 && seqnumId === entry?.seqnumId && head.seqnum <= entry.seqnum && entry.seqnum <= tail.seqnum
+  );
 }
 
 function cursorBefore({ seqnumId, head }: JournalFile): Cursor {

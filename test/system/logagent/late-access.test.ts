@@ -14,9 +14,17 @@ const SEARCH = { polls: 24 };
 inNamespace(
   import.meta.filename,
   () => {
-    for (const path of ["logs/*.log", "logs/app.log"])
-      test(`${path}: a restart doesn't skip what was rotated in a directory that is still unreadable`, async (t) => {
-        const agent = await start(t, { entries: [{ path }], before: "mkdir logs; chmod 0 logs" });
+    for (const entry of [
+      { path: "logs/*.log" },
+      { path: "logs/app.log" },
+      { path: "*/*.log" },
+      { path: "logs/*.log", excludePaths: ["/**/debug.log"] },
+    ])
+      test(`${JSON.stringify(entry)}: a restart doesn't skip what was rotated in a directory that is still unreadable`, async (t) => {
+        const agent = await start(t, {
+          entries: [entry],
+          before: "mkdir logs other; touch other/idle.log; chmod 0 logs",
+        });
         await agent.run(
           whileLocked("echo a > logs/app.log", "mv logs/app.log logs/app.log.1", "echo b > logs/app.log"),
         );
@@ -25,6 +33,23 @@ inNamespace(
         await agent.runWhileStopped("chmod 755 logs");
         assert.deepEqual([agent.lines(), agent.losses()], [["a", "b"], []]);
       });
+
+    test("an unreadable directory doesn't bring back what was excluded in another", async (t) => {
+      const entry = { path: "*/*.log", excludePaths: ["/**/secret.log*"] };
+      const before = "mkdir logs other; chmod 0 logs";
+      const agent = await start(t, { entries: [entry], before });
+      await agent.run(
+        script(
+          "echo secret > other/secret.log",
+          "mv other/secret.log other/secret.log.1",
+          "echo b > other/secret.log",
+        ),
+      );
+      await agent.runWhileStopped(script());
+      await agent.runWhileStopped(() => Object.assign(entry, { excludePaths: [] }));
+      assert.deepEqual(agent.lines(), ["b"]);
+      agent.exec("chmod 755 logs");
+    });
 
     test("the logs that jobs compress while their directory is unreadable are shipped as their own", async (t) => {
       const before = "mkdir logs; echo 1 > logs/job-1.log";
@@ -54,6 +79,13 @@ inNamespace(
       );
       await agent.run(script("rm app.log", "chmod 600 app.log.gz"), SEARCH);
       assert.deepEqual([agent.lines(), agent.losses()], [["a"], ["app.log 4: shortened before it was read"]]);
+    });
+
+    test("an unreadable log that gives up its preallocated space before it is compressed is no loss", async (t) => {
+      const agent = await start(t, { before: "echo a > app.log; truncate -s 1M app.log; chmod 200 app.log" });
+      await agent.run(script("truncate -s 2 app.log"), SEARCH);
+      await agent.run(script("mv app.log app.log.1", "chmod 600 app.log.1", "gzip app.log.1"), SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["a"], []]);
     });
 
     test("a hidden log that returns as an archive is present again, which closes its gap", async (t) => {

@@ -425,7 +425,7 @@ export class CandidateSearch {
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
     const place = (named: Named) => this.#placedName(named, logPath);
     // The number in `app.log.100` is no port if the log has that many files.
-    const isCounted =
+    const isRotationNumber =
       file.name.isAppended &&
       dirname(file.path) === dirname(logPath) &&
       Number(file.name.suffix) <= known.length + unknown.length;
@@ -438,7 +438,7 @@ export class CandidateSearch {
           rivals: unknown,
           active: active?.checkpoint && active.place,
           mayBeUnrelated:
-            !isCounted &&
+            !isRotationNumber &&
             mayBeUnrelated({ name: place(file), isCompressed: isArchive(file) }, known.map(place)),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })

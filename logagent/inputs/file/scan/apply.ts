@@ -120,7 +120,7 @@ function applyCopy(
       archive: stats,
       end: digest,
       hasFile: !isOriginalGone,
-      isFinal: !precedesLastSighting(copy, checkpoint),
+      isNewest: !precedesLastSighting(copy, checkpoint),
       sentTo,
     });
     const stream = streams.of(checkpoint);
@@ -224,9 +224,9 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
       fingerprint: hashOf(origin.head),
     });
     if (origin.emptyOrphan !== undefined) {
-      // Of an unreadable file, only the size is known. A shorter archive is a backup, and the rest is lost.
-      const { seen, doubted = seen } = origin.emptyOrphan;
-      if (doubted > 0) streams.dispatch(checkpoint, { kind: "unreadable", size: doubted });
+      // Of an unreadable file, only the last size is known. A shorter archive is a backup, and the rest is lost.
+      const { doubted, statSize: size = 0 } = origin.emptyOrphan;
+      if (doubted !== undefined) streams.dispatch(checkpoint, { kind: "unreadable", size });
       streams.dispatch(origin.emptyOrphan, { kind: "forgotten" });
       findings.scanResults.delete(origin.emptyOrphan.id);
     }

@@ -40,6 +40,9 @@ import type { SourceContext } from "../task/context.ts";
 /** One scan checks this many paths. Beyond that, the report only says that there may be more. */
 export const OVERLAPS_CHECKED_MAX = 1_000;
 
+const ABOUT_FOLDER = "folder: ";
+const ABOUT_STAT = "stat of ";
+
 /** The current matches of an entry's glob. */
 export interface GlobMatches {
   /** By {@link fileKeyOf}. */
@@ -85,6 +88,11 @@ export class GlobMatcher {
     this.#hasWildFolders = this.#globs.some((glob) =>
       glob.segments.slice(0, -1).some((segment) => segment.kind !== "literal"),
     );
+  }
+
+  /** Whether a problem, such as an unreadable directory, may have hidden files from the last scan. */
+  get mayMissFiles(): boolean {
+    return [ABOUT_FOLDER, ABOUT_STAT].some((about) => this.#context.problems.holdsWatermarkFor(about));
   }
 
   /** Whether adding or removing this name may change the matches. */
@@ -136,7 +144,7 @@ export class GlobMatcher {
       found.paths.length === 0 && !isPartial ? literalNameProblem(patterns.path, mounts) : undefined;
     const problems = [...found.problems, ...found.refusals];
     if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
-    this.#context.problems.replace("folder: ", new Map(problems.map((one) => [one.message, one])));
+    this.#context.problems.replace(ABOUT_FOLDER, new Map(problems.map((one) => [one.message, one])));
     const hasNoLinks = hasNoSymlinks && present.values().every(({ stats }) => stats.hasOneName);
     return {
       present,
@@ -220,7 +228,7 @@ export class GlobMatcher {
     this.#binaries = binaries;
     this.#context.binaryPaths = new Set(binaries.keys());
     overlaps.report(problems);
-    problems.replace("stat of ", refused);
+    problems.replace(ABOUT_STAT, refused);
     return present;
   }
 }

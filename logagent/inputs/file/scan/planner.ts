@@ -1,7 +1,6 @@
 import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { holdsWatermark } from "../../../../conf/diagnostics/problems.ts";
 import { hasChangedSince } from "../../../files/directory-cache.ts";
 import { PathSet } from "../../../files/path-set.ts";
 import { foldersStamp } from "../../../files/stat.ts";
@@ -106,11 +105,6 @@ export class ScanPlanner {
   /** Whether a full scan can take seconds. */
   get isLarge(): boolean {
     return this.folders.size + this.#matchedPaths.all.size >= LARGE_TASK_MIN;
-  }
-
-  /** Whether a problem may hide files from a search, as an unreadable directory does. */
-  get mayMissFiles(): boolean {
-    return this.#context.problems.list().some(holdsWatermark);
   }
 
   /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
@@ -387,12 +381,12 @@ export class ScanPlanner {
     applyCandidates(findings, this.#streams);
     await applyUnshippedEnds(findings, this.#context, options);
     await archives?.apply(findings, options);
-    // A search that has found files must count, because their checkpoints may be gone before the problem is.
-    const isBlind =
-      this.mayMissFiles &&
+    // If it has found anything, the time must advance. Otherwise archives would be shipped again once their checkpoints are dropped.
+    const wasLockedOut =
+      this.pattern.mayMissFiles &&
       findings.candidates.length === 0 &&
       !findings.scanResults.values().some(({ isMatched }) => isMatched);
-    if (findings.racedPaths.size === 0 && !isBlind) {
+    if (findings.racedPaths.size === 0 && !wasLockedOut) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;
     }

@@ -142,9 +142,7 @@ export class Scanner {
 
     const { racedPaths } = findings;
     if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
-    // The next run starts the blind window of each unknown path at this time, so only a sure scan may advance it.
-    const isSure = () => scanPlan.hasSearched && racedPaths.size === 0 && !this.planner.mayMissFiles;
-    if (!this.#isMarked && (isSure() || !deps.checkpoints.wasApplied(entry.path))) {
+    if (!this.#isMarked && (this.#mayMarkApplied(scanPlan) || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }
@@ -163,6 +161,17 @@ export class Scanner {
     reportAmbiguous(findings, streams);
     applySearched(findings, atMs, streams);
     forgetFinished(findings, steps, streams);
+  }
+
+  /** The next run starts the blind window of each unknown path at that time, so only a sure scan may advance it. */
+  #mayMarkApplied({ findings: { racedPaths, scanResults }, hasSearched }: ScanPlan): boolean {
+    const { entry, deps } = this.#context;
+    if (!hasSearched || racedPaths.size > 0) return false;
+    if (!this.planner.pattern.mayMissFiles) return true;
+    const mayReadSome =
+      this.planner.folders.size > 1 || scanResults.values().some(({ isMatched }) => isMatched);
+    // An earlier time would ship the rotated files that were left out there, if that ends during a stop.
+    return mayReadSome && deps.owners.mayLeaveOut(entry.path);
   }
 
   async #act({ steps, findings: { racedPaths } }: ScanPlan, options: Abortable): Promise<void> {

@@ -121,15 +121,15 @@ export type StreamEvent =
       readonly atMs: number;
     }
   /**
-   * `end` is undefined if the archive cannot be decompressed. `hasFile`: the original still exists. `isFinal`: the archive was
-   * made after the original was last seen at its path.
+   * `end` is undefined if the archive cannot be decompressed. `hasFile`: the original still exists. `isNewest`: no poll saw
+   * the original at its path after the archive was made.
    */
   | {
       readonly kind: "archiveFound";
       readonly archive: FileIdentity;
       readonly end: CopyEnd | undefined;
       readonly hasFile: boolean;
-      readonly isFinal?: boolean;
+      readonly isNewest: boolean;
       readonly sentTo: number;
     }
   /** The stream is shipped, and this archive has exactly its bytes. */
@@ -380,8 +380,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       if (event.hasFile) return;
       next.location = "archived";
       if (end === undefined) return;
-      // A file that was reported as gone is back, unless the archive lacks some of the lost bytes.
-      const hasAll = event.isFinal === true && end.size >= changes.seen + changes.account.lost;
+      // A file that was reported as gone is back, unless the archive lacks some of the lost bytes, which `seen` no longer counts.
+      const hasAll = event.isNewest && end.size >= changes.seen + changes.account.lost;
       if (hasAll && before.presence === "missing" && changes.truncatedBy === undefined)
         changes.presence = "present";
       // Lines written after the copy was made may have been sent already.
@@ -477,6 +477,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "unreadable":
+      if (changes.seen === 0) changes.statSize = event.size;
       if (event.size <= Math.max(changes.seen, changes.doubted ?? 0)) return;
       changes.doubted = event.size;
       expectWrites(changes);

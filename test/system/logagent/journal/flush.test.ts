@@ -143,9 +143,10 @@ inNamespace(import.meta.filename, () => {
       return readdir(...args);
     });
     syncBuiltinESMExports();
-    const { files } = await new JournalScanner(undefined, compileAllowList([])).scan();
-    listing.mock.restore();
-    syncBuiltinESMExports();
+    const { files } = await new JournalScanner(undefined, compileAllowList([])).scan().finally(() => {
+      listing.mock.restore();
+      syncBuiltinESMExports();
+    });
     assert.equal(files[0]?.directory, `/var/log/journal/${MACHINE}`);
   });
 

@@ -23,15 +23,14 @@ function makeMachine(): void {
 
 export async function startJournald() {
   makeMachine();
-  return await restartJournald();
-}
-
-export async function restartJournald() {
-  const journald = await startProcess(JOURNAL_TOOLS.journald, [], {
-    env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" },
-  });
+  const journald = await restartJournald();
   await soon(() => assert.ok(existsSync(`/run/log/journal/${MACHINE}/system.journal`)));
   return journald;
+}
+
+/** Doesn't wait until it accepts messages. */
+export function restartJournald() {
+  return startProcess(JOURNAL_TOOLS.journald, [], { env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" } });
 }
 
 /** Writes to journald as a service's stdout does, with `SyslogLevelPrefix=yes`. */

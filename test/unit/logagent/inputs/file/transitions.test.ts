@@ -85,7 +85,7 @@ suite("transition()", () => {
     const { locations, losses, checkpoint } = run(
       truncated(),
       copyFound(120),
-      { kind: "archiveFound", archive: ARCHIVE, end, hasFile: false, sentTo: 40 },
+      { kind: "archiveFound", archive: ARCHIVE, end, hasFile: false, isNewest: true, sentTo: 40 },
       acknowledged(120),
       { kind: "closed", atPathMs: undefined, isDeletedAndShipped: false },
     );
@@ -93,14 +93,14 @@ suite("transition()", () => {
     assert.deepEqual([losses, checkpoint.id, checkpoint.offset], [[], "a", 120]);
   });
 
-  test("a file that was reported as gone is back only in a final archive with all the lost bytes", () => {
-    const presenceAfter = (size: number, isFinal: boolean) => {
+  test("a file that was reported as gone is back only in a newer archive with all the lost bytes", () => {
+    const presenceAfter = (size: number, isNewest: boolean) => {
       const found = {
         archive: ARCHIVE,
         end: { size, tail: hash("end") },
         hasFile: false,
         sentTo: 40,
-        isFinal,
+        isNewest,
       };
       const gone = [{ kind: "vanished" }, { kind: "searchEnded", sentTo: 40 }] as const;
       return run(...gone, { kind: "archiveFound", ...found }).checkpoint.presence;

@@ -64,6 +64,14 @@ test("the copies of a failed flush stay read after journald has begun another fi
   assert.deepEqual(unreadFiles(position, [file("/var", SYSTEM, [100, 119]), runtime, next]), []);
 });
 
+test("a leftover in /run neither hides entries in /var after the clock is set back, nor is followed", () => {
+  const read = file("/var", RUNTIME, [200, 299], 101);
+  const afterStep = file("/var", RUNTIME, [150, 159], 201);
+  const position = initialPosition([read, runtime], "end");
+  assert.deepEqual(unreadFiles(position, [read, afterStep, runtime]), [afterStep]);
+  assert.deepEqual(filesToFollow(position, [read, runtime]), [read]);
+});
+
 test("unread entries in /var from before the boot are not taken for a flush", () => {
   assert.equal(followed([file("/var", SYSTEM, [1, 50]), runtime]), "/var");
 });
