@@ -88,7 +88,7 @@ inNamespace(
       assert.deepEqual([agent.lines(), agent.losses()], [["a"], []]);
     });
 
-    test("a hidden log that returns as an archive is present again, which closes its gap", async (t) => {
+    test("a hidden log that returns as an archive is no longer missing, which closes its gap", async (t) => {
       const rotate = script(
         "seq 10 >> logs/app.log",
         "mv logs/app.log logs/app.log.1",
@@ -102,7 +102,7 @@ inNamespace(
       await agent.runWhileStopped(`${rotate}; mount -t tmpfs none logs`);
       const hidden = log?.presence;
       await agent.run("umount -l logs", SEARCH);
-      assert.deepEqual([hidden, log?.presence, agent.lines().length], ["missing", "present", 60]);
+      assert.deepEqual([hidden, log?.presence, agent.lines().length], ["missing", "deleted", 60]);
     });
   },
   { obeysModes: true },

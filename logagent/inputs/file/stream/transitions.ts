@@ -380,10 +380,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       if (event.hasFile) return;
       next.location = "archived";
       if (end === undefined) return;
-      // A file that was reported as gone is back, unless the archive lacks some of the lost bytes, which `seen` no longer counts.
+      // The archive accounts for a missing file, unless it lacks some of the lost bytes, which `seen` no longer counts.
       const hasAll = event.isNewest && end.size >= changes.seen + changes.account.lost;
       if (hasAll && before.presence === "missing" && changes.truncatedBy === undefined)
-        changes.presence = "present";
+        changes.presence = "deleted";
       // Lines written after the copy was made may have been sent already.
       if (end.size >= event.sentTo) endAt(next, end);
       endWrites(changes);

@@ -93,7 +93,7 @@ suite("transition()", () => {
     assert.deepEqual([losses, checkpoint.id, checkpoint.offset], [[], "a", 120]);
   });
 
-  test("a file that was reported as gone is back only in a newer archive with all the lost bytes", () => {
+  test("a file that was reported as gone is accounted for only by a newer archive with all the lost bytes", () => {
     const presenceAfter = (size: number, isNewest: boolean) => {
       const found = {
         archive: ARCHIVE,
@@ -105,7 +105,7 @@ suite("transition()", () => {
       const gone = [{ kind: "vanished" }, { kind: "searchEnded", sentTo: 40 }] as const;
       return run(...gone, { kind: "archiveFound", ...found }).checkpoint.presence;
     };
-    assert.equal(presenceAfter(100, true), "present");
+    assert.equal(presenceAfter(100, true), "deleted");
     assert.equal(presenceAfter(99, true), "missing");
     assert.equal(presenceAfter(100, false), "missing");
   });
