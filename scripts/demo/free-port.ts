@@ -3,6 +3,8 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 
 const HOST = "127.0.0.1";
+/** A local cluster prefers these, and doesn't reserve them. */
+const ETCD_PORT = /(?:2379|2380)$/;
 
 /**
  * Returns a free TCP port on 127.0.0.1 that is not in `taken`. It is below the ephemeral range, where an outgoing
@@ -14,6 +16,7 @@ export async function freePort(taken: ReadonlySet<number> = new Set()): Promise<
   const last = Math.max(first + 5000, firstOutgoingPort() - 1);
   for (let attempt = 0; attempt < 100; attempt += 1) {
     const port = first + Math.floor(Math.random() * (last - first));
+    if (ETCD_PORT.test(String(port))) continue;
     if (!taken.has(port) && (await reserve(port)) && (await isFree(port))) return port;
   }
   throw new Error(`Cannot find a free port between ${first} and ${last} after 100 attempts`);
