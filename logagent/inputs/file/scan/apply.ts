@@ -120,7 +120,7 @@ function applyCopy(
       archive: stats,
       end: digest,
       hasFile: !isOriginalGone,
-      isNewest: !precedesLastSighting(copy, checkpoint),
+      isNewest: !wasMadeBeforeLastSeen(copy, checkpoint),
       sentTo,
     });
     const stream = streams.of(checkpoint);
@@ -196,10 +196,10 @@ function outlivedCopy(checkpoint: Checkpoint, copy: NamedFile, { deps }: SourceC
   // A file in the disk buffer was open when it was deleted.
   if (deps.registry.buffer.copies.endOf(checkpoint) > 0) return false;
   const mayHaveGrown = checkpoint.writes === "expected" && !isIdle(checkpoint, deps.clock.wallMs());
-  return mayHaveGrown && precedesLastSighting(copy, checkpoint);
+  return mayHaveGrown && wasMadeBeforeLastSeen(copy, checkpoint);
 }
 
-function precedesLastSighting({ stats }: NamedFile, checkpoint: Checkpoint): boolean {
+function wasMadeBeforeLastSeen({ stats }: NamedFile, checkpoint: Checkpoint): boolean {
   // gzip creates its archive first, and sets the log's mtime on it last, so only the ctime shows when it finished.
   const finishedAtMs = keepsMtime(stats) ? msOf(stats.ctimeNs) : copiedAtMs(stats);
   return wasAtPath(checkpoint) && finishedAtMs < lastAtPathMs(checkpoint);

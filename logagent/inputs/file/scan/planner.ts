@@ -10,12 +10,13 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { whyPolled } from "../discovery/watch-mode.ts";
 import { yieldToEarlierEntry } from "../reader/renamed-to-entry.ts";
-import type {
-  BlindWindowRule,
-  Findings,
-  MatchedFile,
-  PathFacts,
-  SearchOptions,
+import {
+  type BlindWindowRule,
+  type Findings,
+  hasMatches,
+  type MatchedFile,
+  type PathFacts,
+  type SearchOptions,
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
@@ -383,9 +384,7 @@ export class ScanPlanner {
     await archives?.apply(findings, options);
     // If it has found anything, the time must advance. Otherwise archives would be shipped again once their checkpoints are dropped.
     const wasLockedOut =
-      this.pattern.mayMissFiles &&
-      findings.candidates.length === 0 &&
-      !findings.scanResults.values().some(({ isMatched }) => isMatched);
+      this.pattern.mayMissFiles && findings.candidates.length === 0 && !hasMatches(findings);
     if (findings.racedPaths.size === 0 && !wasLockedOut) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;

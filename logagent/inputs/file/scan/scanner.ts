@@ -7,6 +7,7 @@ import { ABOUT_ENCODING } from "../reader/encodings.ts";
 import type { Doubt } from "../reader/search-coverage.ts";
 import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
 import { mayStillWrite } from "../registry/late-writes.ts";
+import { hasMatches } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
@@ -164,12 +165,11 @@ export class Scanner {
   }
 
   /** The next run starts the blind window of each unknown path at that time, so only a sure scan may advance it. */
-  #mayMarkApplied({ findings: { racedPaths, scanResults }, hasSearched }: ScanPlan): boolean {
+  #mayMarkApplied({ findings, hasSearched }: ScanPlan): boolean {
     const { entry, deps } = this.#context;
-    if (!hasSearched || racedPaths.size > 0) return false;
+    if (!hasSearched || findings.racedPaths.size > 0) return false;
     if (!this.planner.pattern.mayMissFiles) return true;
-    const mayReadSome =
-      this.planner.folders.size > 1 || scanResults.values().some(({ isMatched }) => isMatched);
+    const mayReadSome = this.planner.folders.size > 1 || hasMatches(findings);
     // An earlier time would ship the rotated files that were left out there, if that ends during a stop.
     return mayReadSome && deps.owners.mayLeaveOut(entry.path);
   }
