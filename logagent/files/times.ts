@@ -122,8 +122,9 @@ export function timesFitCheckpoint(
   const { birthtimeNs, seenAtMs, writtenAtMs, writes } = checkpoint;
   const writtenNs = lastWriteNs(archive);
   const isClockSetBack = msOf(birthtimeNs - MTIME_ROUNDING_NS) > seenAtMs;
-  // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied.
-  if (writtenNs + MTIME_ROUNDING_NS < birthtimeNs && !isClockSetBack)
+  // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied. An archive may be
+  // written into an older file, so its creation time rules nothing out.
+  if (archive.mtimeNs + MTIME_ROUNDING_NS < birthtimeNs && !isClockSetBack)
     return mayBeCopy && archive.birthtimeNs >= birthtimeNs;
   if (hasMore || !keepsMtime(archive)) return true;
   // Every byte was seen, so the last write is no later than the last poll. For a stream that has ended, its exact time is known.

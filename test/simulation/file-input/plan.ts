@@ -265,6 +265,14 @@ export function scriptedScenarioOf(seed: number, delivery: Settings["delivery"])
   return withinSupportedConditions({ ...scenario, naming: "reused", ...(seed % 4 < 2 && { inotify: {} }) });
 }
 
+/** The scripted scenario of a seed, in which each copy is at once compressed into the file of the last archive. */
+export function overwrittenScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = scriptedScenarioOf(seed, delivery);
+  const compress = { op: "compress", overwrites: true } as const;
+  const ops = scenario.ops.flatMap((op): Operation[] => (op.op === "copytruncate" ? [op, compress] : [op]));
+  return withinSupportedConditions({ ...scenario, ops });
+}
+
 /** The ordinary scenario of a seed, with an outage that fills the disk buffer, and then a time of unreadable state. */
 export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = ordinaryScenarioOf(seed, delivery);

@@ -9,6 +9,7 @@ import {
   jobScenarioOf,
   linkedScenarioOf,
   ordinaryScenarioOf,
+  overwrittenScenarioOf,
   scenarioOf,
   scriptedScenarioOf,
   supportedScenarioOf,
@@ -47,6 +48,8 @@ const { values } = parseArgs({
     watched: { type: "boolean", default: false },
     /** Supported histories in which a script writes each copy of a log over the last one. */
     scripted: { type: "boolean", default: false },
+    /** The same for its archives. */
+    overwritten: { type: "boolean", default: false },
     /** Ordinary histories in which a catch-all entry matches the rotated files of another entry's log. */
     "catch-all": { type: "boolean", default: false },
     /** The same for the targets of another entry's symlink. */
@@ -72,6 +75,7 @@ const VARIANTS = {
   jobs: jobScenarioOf,
   extension: extensionScenarioOf,
   scripted: scriptedScenarioOf,
+  overwritten: overwrittenScenarioOf,
   idle: idleScenarioOf,
   unreadable: unreadableScenarioOf,
   ordinary: ordinaryScenarioOf,

@@ -165,8 +165,8 @@ export type FileOperation =
   | Op<"deliver archive", { name: string; isPartial: boolean } & Text>
   | Op<"link" | "rename", AtLog & { to: string }>
   | Op<"move back", AtLog & AtRotated>
-  /** `newMtime` gives the archive the time of its compression, as the kubelet does. No seed sets it. */
-  | Op<"compress", AtRotated & { zstd: boolean; newMtime: boolean }>
+  /** `newMtime` gives the archive the time of its compression, as the kubelet does. No seed sets it. `overwrites` is `gzip -c a > a.gz; rm a`. */
+  | Op<"compress", AtRotated & { zstd: boolean; newMtime: boolean; overwrites: boolean }>
   | Op<"shred", AtRotated>
   | Op<"touch", AtLog>
   | Op<"preallocate", AtLog & { blocks: number }>

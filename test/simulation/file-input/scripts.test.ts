@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { scriptedScenarioOf } from "./plan.ts";
+import { overwrittenScenarioOf, scriptedScenarioOf } from "./plan.ts";
 import type { Operation } from "./scenario.ts";
 import { ackAll, append, assertHolds, copytruncate, poll, shipped, start, stop } from "./scenario-test.ts";
 import { report, shrink } from "./shrink.ts";
@@ -67,6 +67,36 @@ for (const watching of [{}, { inotify: {} }])
             ],
           }));
     });
+
+for (const watching of [{}, { inotify: {} }])
+  suite(`an archive over the last one${watching.inotify ? ", with inotify" : ""}`, () => {
+    const settings = { ...watching, naming: "reused" } as const;
+    const script = [copytruncate, { op: "compress", overwrites: true }] as const;
+    const firstNight = [...shipped, ...script, ...settle];
+
+    for (const [when, pause] of [
+      ["while the agent runs", poll],
+      ["while no agent runs", stop],
+      ["in an outage", { op: "brokers down" }],
+    ] as const)
+      test(`is no loss, night after night, if it is made ${when}`, () => {
+        const resume = [start, poll, poll, { op: "brokers up" } as const, ...settle];
+        const night = [hour, ...shipped, pause, append, ...script, ...resume];
+        return assertHolds({ ...settings, ops: [...firstNight, ...night, ...night] }, { isLossless: true });
+      });
+
+    test("is shipped or reported if the agent has only seen the log empty", () =>
+      assertHolds({ ...settings, barriers: "periodic", ops: [...firstNight, stop, append, ...script] }));
+  });
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  test(`${SEEDS} seeds with such archives keep the invariants, ${delivery} [slow]`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await simulate(overwrittenScenarioOf(seed, delivery));
+      if (outcome.violation !== undefined)
+        assert.fail(`seed ${seed} --overwritten\n${report(await shrink(outcome))}`);
+    }
+  });
 
 for (const delivery of ["at-least-once", "exactly-once"] as const)
   test(`${SEEDS} seeds with such copies keep the invariants, ${delivery} [slow]`, async () => {

@@ -222,12 +222,12 @@ export class World {
   }
 
   /** Like `gzip` and `zstd --rm`: the compressed file keeps the mtime, and the original is deleted. */
-  compress(path: string, format: "gz" | "zst", { newMtime = false } = {}): void {
+  compress(path: string, format: "gz" | "zst", { newMtime = false, overwrites = false } = {}): void {
     const inode = this.at(path);
-    if (inode === undefined || this.at(`${path}.${format}`) !== undefined) return;
+    if (inode === undefined || (this.at(`${path}.${format}`) !== undefined && !overwrites)) return;
     const bytes = (format === "gz" ? gzipSync : zstdCompressSync)(inode.content.bytes);
     const archive = this.#copy(inode, `${path}.${format}`, "compressed", bytes);
-    if (!newMtime) archive.mtimeNs = inode.mtimeNs;
+    if (!newMtime && !overwrites) archive.mtimeNs = inode.mtimeNs;
     this.closeWriter(inode);
     this.unlink(path);
   }

@@ -21,6 +21,10 @@ export interface Findings {
   readonly missedJobs: Map<string, string>;
   /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */
   readonly racedPaths: Set<string>;
+  /** The streams whose archives have got other content. */
+  readonly withoutArchive: Set<Checkpoint>;
+  /** The paths of the known archives that may have got another copy appended, as by `gzip -c app.log >> app.log.gz`. */
+  readonly appendedArchives: Set<string>;
   /** The searched paths that have compressed files. */
   readonly archivedPaths: Set<string>;
 }

@@ -4,7 +4,7 @@
 import { closeSync } from "node:fs";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import { isCompressedName, isDate } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName, isDate, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { isCompressed } from "../../../files/decompress.ts";
 import { archiveHead } from "../../../files/digest.ts";
 import { isText } from "../../../files/formats.ts";
@@ -61,6 +61,7 @@ export async function findOverwrittenCopy(
       if (!isCompressedName(copy.path) && checkpointsOf(copy, facts).length > 0) return undefined;
       return { ...copy, action: "report" };
     case "lines":
+      if (search.findings.appendedArchives.has(copy.path)) return { ...copy, action: "report" };
       if (!isUnknownStream(start.head, { ...facts, active }, search)) return undefined;
       return { ...copy, action: heldEarlierCopy(copy, facts, search) ? "ship" : "report" };
   }
@@ -106,8 +107,9 @@ function copyByTimes(
     .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs) || (a.path < b.path ? -1 : 1));
   if (copy === undefined) return undefined;
   const copiedNs = copy.stats.mtimeNs;
-  // The log is emptied or replaced after it is copied.
-  if (facts.active !== undefined && facts.active.place.stats.mtimeNs < copiedNs) return undefined;
+  // The log is emptied or replaced after it is copied. That copy may be compressed later.
+  const isAfterLog = facts.active !== undefined && facts.active.place.stats.mtimeNs < copiedNs;
+  if (isAfterLog && !isCompressedName(copy.path)) return undefined;
   // If a known file was renamed afterwards, the script has only made room for it: `cp app.log.1 app.log.2; mv app.log app.log.1`.
   const wasRenamedLater = (file: NamedFile) =>
     file !== copy && file.stats.ctimeNs >= copiedNs && checkpointsOf(file, facts).some(wasAtPath);
@@ -153,8 +155,12 @@ async function rotatedFiles(
     // A script gives each dated copy a new name, but a library appends to its dated log all day.
     return isDate(match.name.suffix) && !isCompressedName(match.path);
   };
+  const isRotated = ({ path, name }: NameMatch) =>
+    name.isDeclared === true ||
+    uncompressedPath(path) === facts.path ||
+    isCertainlyRotated(path, { logPath: facts.path });
   return (await view.namedAfter(facts, []))
-    .filter(({ path, name }) => name.isDeclared === true || isCertainlyRotated(path, { logPath: facts.path }))
+    .filter(isRotated)
     .filter((match) => !mayBeOwnLog(match))
     .flatMap((match) => view.stat(match) ?? []);
 }

@@ -37,6 +37,7 @@ import { isDeletedLog, needsArchive, type PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
 import { findMovedJobs } from "./moved-jobs.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
+import { findOverwrittenArchives } from "./overwritten-archives.ts";
 import { findVacantPaths } from "./vacant-paths.ts";
 
 /**
@@ -69,6 +70,8 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     return streams.names;
   };
   const candidates = new CandidateSearch({ findings, view, places, paths, context, names }, options);
+  await findOverwrittenArchives(candidates);
+  const outdatedPaths = new Set(findings.withoutArchive.values().map(({ path }) => path));
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
   const wanted: {
@@ -80,6 +83,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     if (slice.isOver) await slice.yieldTurn(options);
     if (context.isForeign(facts.path) || (facts.active === undefined && (await view.hasNoFolder(facts))))
       continue;
+    if (outdatedPaths.has(facts.path)) continue;
     const isInWindow = options.blindWindowOf(facts);
     const missesFile = facts.checkpoints.some(
       (checkpoint) =>

@@ -465,6 +465,8 @@ function noFindings(): Findings {
     missed: new Map(),
     missedJobs: new Map(),
     racedPaths: new Set(),
+    withoutArchive: new Set(),
+    appendedArchives: new Set(),
     archivedPaths: new Set(),
   };
 }

@@ -134,6 +134,8 @@ export type StreamEvent =
     }
   /** The stream is shipped, and this archive has exactly its bytes. */
   | { readonly kind: "archiveMatched"; readonly archive: FileIdentity }
+  /** Its archive has got other content. */
+  | { readonly kind: "archiveOverwritten" }
   /** The stream is an archive of its own, which is complete and has this content. */
   | {
       readonly kind: "archiveChecked";
@@ -392,6 +394,11 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "archiveMatched":
       changes.archiveKey = stableKeyOf(event.archive);
+      return;
+
+    case "archiveOverwritten":
+      if (before.archiveKey === undefined) changes.truncatedBy = "rewritten in place";
+      else changes.archiveKey = undefined;
       return;
 
     case "archiveDamaged":
