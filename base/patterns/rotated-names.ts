@@ -3,9 +3,11 @@
 /** The file extensions of compressors and archivers. */
 const COMPRESSED = /(?:\.tar)?\.(?:gz|zst|xz|bz2|lz4|lzma|zip|br|Z|tar|tgz)$/;
 const MONTHS = /(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)(?![a-z])/g;
-/** A rotation suffix: a run of numbers, dates and times, or `old`. Caddy appends the reason (`-size`, `-time`). */
+/** As `date +%a` and `date +%A` append it. Inside a name, as in `postgresql-Mon.log`, it more likely marks a log of its own. */
+const WEEKDAY = /(?<=[._-])(?:(?:Mon|Tues|Wednes|Thurs|Fri|Satur|Sun)day|Mon|Tue|Wed|Thu|Fri|Sat|Sun)$/;
+/** A rotation suffix: a run of numbers, dates and times, a weekday, or `old`. Caddy appends the reason (`-size`, `-time`). */
 const SUFFIXES = new RegExp(
-  `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)`,
+  `\\d(?:(?:[\\d._:T,+-]|${MONTHS.source})*(?:\\d|${MONTHS.source}))?(?:(?<=\\.\\d{3})-(?:size|time))?|(?<=[._-])old(?=\\.|$)|(?<=\\.[A-Za-z]+[._-])${WEEKDAY.source}`,
   "g",
 );
 /** What may follow the suffix: `.log`, `.log.json`. */
@@ -14,10 +16,11 @@ const EXTENSIONS = /^(?:\.[A-Za-z][A-Za-z\d]*)*$/;
 const BACKUP_WORD = /[._ -](?:backup|bak|copy|orig|saved?)(?:[._ -]?\d[\d._-]*)?(?=\.[A-Za-z]+$)/i;
 const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 const SEPARATORS = "._-";
-/** A name up to the last extension that has a suffix: `a.log` in `a.log.Mon`. */
+/** A name up to the last extension that has a suffix: `a.log` in `a.log.prev`. */
 const WHOLE_NAME = /^.+\.[A-Za-z]+(?=[._-].)/;
 /** `2026-11-21`, `20261121`. Inside a name, a shorter number may identify another program's file instead. */
 const DATE = /^(?:19|20)\d\d[._:-]?[01]\d/;
+const DAY = /^((?:19|20)\d\d)[._:-]?([01]\d)[._:-]?([0-3]\d)/;
 const DATE_IN_NAME = /(?<!\d)(?:19|20)\d\d[._:-]?[01]\d(?:[\d._:T-]*\d)?/;
 /** A date in directory names: `2026-12-19`, `2026/12/9`, `2026-12`. */
 export const FOLDER_DATE = /(?<![a-z\d])(?:19|20)\d\d(?:[/._-]?\d\d?){1,3}(?=\/|$)/i;
@@ -47,7 +50,7 @@ const ENDS_IN_NUMBER = /\.\d+$/;
 const NUMBER = /^[1-9]\d{0,6}$/;
 
 /** A cheap pre-filter for SUFFIXES. */
-const MAY_HAVE_SUFFIX = /\d|old/;
+const MAY_HAVE_SUFFIX = new RegExp(`\\d|old|${WEEKDAY.source}`);
 
 /** One interpretation of a name as a rotated file's name. The examples are for `app-2.log`. */
 export interface RotatedName {
@@ -120,7 +123,7 @@ export function parseRotatedName(path: string): readonly RotatedName[] {
   });
 }
 
-/** Interpretations of a name without a rotation suffix: `a.log` for `a.log.gz`, and possibly for `a.log.Mon` or `a.log-f3a9`. */
+/** Interpretations of a name without a rotation suffix: `a.log` for `a.log.gz`, and possibly for `a.log.prev` or `a.log-f3a9`. */
 export function parseUnsuffixedName(path: string): readonly RotatedName[] {
   const name = uncompressedPath(nameOf(path));
   const unsuffixed = (original: string, isAppended: boolean) => ({
@@ -252,6 +255,12 @@ export function isDate(suffix: string): boolean {
   return DATE.test(suffix);
 }
 
+/** The start of the day that a suffix begins with, as if it were in UTC. In milliseconds since the Unix epoch. */
+export function dayOf(suffix: string): number | undefined {
+  const [, year, month, day] = DAY.exec(suffix) ?? [];
+  return day === undefined ? undefined : Date.UTC(Number(year), Number(month) - 1, Number(day));
+}
+
 /** Whether a name consists only of a date or timestamp. */
 export function isOnlyDate(name: string): boolean {
   return DATE_IN_NAME.exec(name)?.[0] === name;
@@ -267,10 +276,11 @@ export function mayBePort(suffix: string): boolean {
   return NUMBER.test(suffix) && !isDate(suffix) && Number(suffix) > SMALL_NUMBER_MAX;
 }
 
-/** Replaces numbers that are long enough to be dates with `@`, and other numbers with `#`. */
+/** Replaces numbers that are long enough to be dates with `@`, and other numbers, months and a weekday with `#`. */
 export function templateOf(suffix: string): string {
   return suffix
     .replace(MONTHS, "#")
+    .replace(WEEKDAY, "#")
     .replace(/\d{8,}/g, "@")
     .replace(/\d+(?:-(?:size|time)$)?/g, "#");
 }

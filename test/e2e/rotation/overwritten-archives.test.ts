@@ -69,3 +69,16 @@ for (const [name, command] of Object.entries({
     await agent.runWhileStopped(script());
     assert.deepEqual([agent.lines().length, agent.losses()], [2001, []]);
   });
+
+test("an old archive that is touched after a log's first lines is no possible loss", async (t) => {
+  const agent = await start(t, { before: script("echo old | gzip > app.log.2.gz", ": > app.log") });
+  await agent.runWhileStopped(script(write("1"), "touch app.log.2.gz"));
+  assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+});
+
+test("a damaged archive with an mtime in the future doesn't hold the watermark", async (t) => {
+  const agent = await start(t, { before: "seq 2000 > app.log" });
+  await agent.run(ROTATE, SEARCH);
+  await agent.run("truncate -s 100 app.log.1.gz; touch -d tomorrow app.log.1.gz", SEARCH);
+  assert.deepEqual((await agent.watermark()).behind, []);
+});

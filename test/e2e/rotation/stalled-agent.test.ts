@@ -1834,8 +1834,8 @@ test("a catch-all's rotated file that is still written keeps its inherited rules
   const redact = [{ pattern: "password=\\S+", replacement: "***" }];
   const entries = [{ path: "pay.log", redact }, { path: "*" }];
   const agent = await start(t, { entries, before: "echo password=1 > pay-2.log" });
-  await agent.run("mv pay-2.log pay-2.log.Mon");
-  await agent.restartAfter("sleep 2.1; echo password=2 >> pay-2.log.Mon");
+  await agent.run("mv pay-2.log pay-2.log.prev");
+  await agent.restartAfter("sleep 2.1; echo password=2 >> pay-2.log.prev");
   assert.deepEqual(agent.lines(), ["***", "***"]);
 });
 

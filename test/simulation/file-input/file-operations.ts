@@ -277,6 +277,8 @@ export class FileOperations {
         return this.#shift((number) => path.replace(/(?:\.log)?$/, (ending) => `.${number - 1}${ending}`));
       case "reused":
         return `${path}.1`;
+      case "weekday":
+        return `${path}.${WEEKDAYS[rotation % WEEKDAYS.length]}`;
       case "subfolder":
         return this.#shift((number) => join(dirname(path), "old", `${basename(path)}.${number}`));
       case "dated":
@@ -302,6 +304,7 @@ export class FileOperations {
   }
 }
 
+const WEEKDAYS = ["Mon", "Tue", "Wed"];
 const ENDINGS = ["", ".gz", ".zst"];
 
 /** `2027-01-01` for day 0. */

@@ -60,20 +60,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
     },
   );
   knownFault(
-    "if its archive reuses the inode number of a known archive, without creation times",
-    "unseen bytes are shipped or reported as a possible loss",
-    "A checkpoint knows its archive only by the inode number and the creation time.",
-    {
-      hasBirthTimes: false,
-      ops: [
-        ...[...shipped, stop, append, second, rotate, second, { op: "compress" } as const, append],
-        ...[start, poll, poll, ackAll, poll, stop],
-        ...[second, rotate, second, append, second, rotate, second, append],
-        ...([{ op: "delete archives" }, { op: "compress" }] as const),
-      ],
-    },
-  );
-  knownFault(
     "if its lines were written just before it was shredded",
     "unseen bytes are shipped or reported as a possible loss",
     "It assumes that an idle rotated file has not grown. A possible loss would be a false alarm for each file that logrotate shreds.",

@@ -27,9 +27,9 @@ export interface Settings {
   readonly rules: Rules;
   /**
    * What rotation calls the old file: `a.log.1`, `a.log-20270101`, `a.log.1` to `a.log.3` in turn, `a-5f3e….txt`, `old/a.log.1`,
-   * `a.0.log`, or always `a.log.1`, which a copy overwrites in place.
+   * `a.0.log`, or always `a.log.1`, which a copy overwrites in place. `weekday` cycles through `a.log.Mon` to `a.log.Wed` in that way.
    */
-  readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder" | "infix" | "reused";
+  readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder" | "infix" | "reused" | "weekday";
   /** The number of unrelated files next to the logs. */
   readonly otherFiles: number;
   readonly hasBirthTimes: boolean;

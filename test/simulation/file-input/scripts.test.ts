@@ -85,9 +85,47 @@ for (const watching of [{}, { inotify: {} }])
         return assertHolds({ ...settings, ops: [...firstNight, ...night, ...night] }, { isLossless: true });
       });
 
+    test("is shipped or reported if the first archive is older than the entry", () =>
+      assertHolds({ ...settings, ops: [append, ...script, ...settle, append, ...script] }));
+
     test("is shipped or reported if the agent has only seen the log empty", () =>
       assertHolds({ ...settings, barriers: "periodic", ops: [...firstNight, stop, append, ...script] }));
   });
+
+for (const watching of [{}, { inotify: {} }])
+  test(`a log resumes in the copy of each weekday${watching.inotify ? ", with inotify" : ""}`, () => {
+    const night = [hour, ...shipped, stop, append, copytruncate, start, ...settle];
+    const ops = Array.from({ length: 4 }, () => night).flat();
+    return assertHolds({ ...watching, naming: "weekday", ops }, { isLossless: true });
+  });
+
+suite("a copy with an unrecognized name, with inotify", () => {
+  const settings = { naming: "random", inotify: {} } as const;
+  const silence = [{ op: "poll", ms: 20_000 } as const, ...settle];
+  const night = [...shipped, ...silence, copytruncate, ...settle, ...silence];
+
+  test("is no loss if the log was fully shipped", () =>
+    assertHolds({ ...settings, ops: [...night, ...night] }, { isLossless: true }));
+
+  test("is a possible loss if it has lines that the agent has missed", async () => {
+    for (const missed of [[append], [...shipped, append], [append, copytruncate, append]])
+      await assertHolds({ ...settings, barriers: "periodic", ops: [...night, ...missed, copytruncate] });
+  });
+});
+
+test("an unseen file's archive is noticed if it reuses the inode number of a known one, without creation times", () => {
+  const second = { op: "wait", ms: 1_000 } as const;
+  const rotate = [second, { op: "rotate" }, second] as const;
+  return assertHolds({
+    hasBirthTimes: false,
+    ops: [
+      ...[...shipped, stop, append, ...rotate, { op: "compress" } as const, append],
+      ...[start, poll, poll, ackAll, poll, stop],
+      ...[...rotate, append, ...rotate, append],
+      ...([{ op: "delete archives" }, { op: "compress" }] as const),
+    ],
+  });
+});
 
 for (const delivery of ["at-least-once", "exactly-once"] as const)
   test(`${SEEDS} seeds with such archives keep the invariants, ${delivery} [slow]`, async () => {

@@ -49,7 +49,7 @@ import {
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import { type Classification, classify, mayBeUnrelated, type PlacedName } from "./classify.ts";
-import type { DirectoryView, NameMatch } from "./directory-view.ts";
+import type { DirectoryView, Named } from "./directory-view.ts";
 import {
   type Candidate,
   type Findings,
@@ -61,6 +61,7 @@ import {
   type SearchOptions,
 } from "./findings.ts";
 import { needsArchive, type PlaceOrFd, readPlace } from "./match-copy.ts";
+import { olderArchiveTest } from "./older-archives.ts";
 import {
   CHANGING,
   DUPLICATE,
@@ -74,13 +75,16 @@ import {
 import { foreignOriginOf, isOwedByEarlierEntry } from "./other-entries.ts";
 import { COPY_TAKES_MS, COPY_WAIT_MS, copiedAtMs, isReplaced, mayBeCopyByTime } from "./quick-search.ts";
 
+const OLDER: Classification = {
+  kind: "other",
+  why: "compressed recently, but the date in its name precedes those of all known rotated files",
+};
+
 const NO_BTIME: Classification = {
   kind: "ambiguous",
   why: "the file system has no creation times, so this compressed file may already have been shipped",
 };
 
-/** A path, with its name parsed as that of a rotated file. */
-export type Named = Omit<NameMatch, "identity">;
 type Unknown = NamedFile & Named;
 type Traced = Unknown & { readonly origin: Origin };
 
@@ -159,6 +163,8 @@ export class CandidateSearch {
         (file) => isArchive(file) && (isInWindow(file) || this.#lateWritesIn(file, facts).length > 0),
       ) || facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
+    const nowMs = this.context.deps.clock.wallMs();
+    const isOlderArchive = olderArchiveTest({ known: [...known], unknown }, { isInWindow, nowMs });
     const fresh: Traced[] = [];
     for (const file of unknown) {
       const orphans = emptyOrphans.concat(this.origins.emptyRotatedOrphan(logPath, file) ?? []);
@@ -175,7 +181,12 @@ export class CandidateSearch {
         this.#startsWith({ ...file, origin: found }, one.fingerprint) === true;
       const origin = unreadable.some(mayBeCopyOf) ? CHANGING : found;
       if (origin.kind === "copy") known.push(file);
-      if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
+      const isUnseen = mayBeNew && origin.kind === "new" && origin.emptyOrphan === undefined;
+      // During a stop, a job may have given its log an earlier date.
+      if (isUnseen && !this.options.isFirst && isOlderArchive(file)) {
+        this.#explained.add(fileKeyOf(file.stats));
+        this.add({ ...file, logPath, origin, classification: OLDER });
+      } else if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         fresh.push({ ...file, origin });
       else this.add({ ...file, logPath, origin, classification: undefined });
     }
@@ -304,7 +315,9 @@ export class CandidateSearch {
         unknown.push({ ...file, name, hidesCompression: true });
       else unknown.push({ ...file, name });
     }
-    return { known, unknown: unknown.sort(byAge) };
+    // A backup such as `app.log.bak` must not take the place of the log's real copy.
+    const mayBeBackup = (file: Unknown) => Number(file.name.suffix === "" && !isArchive(file));
+    return { known, unknown: unknown.sort((a, b) => mayBeBackup(a) - mayBeBackup(b) || byAge(a, b)) };
   }
 
   /** The files of a log that were truncated, and now have another path that the entry matches. Copies are named after that. */

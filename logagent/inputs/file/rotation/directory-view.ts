@@ -42,6 +42,9 @@ export interface NameMatch extends ListedFile {
   readonly name: RotatedName;
 }
 
+/** A path, with its name parsed as that of a rotated file. */
+export type Named = Omit<NameMatch, "identity">;
+
 interface NameIndex {
   readonly all: ReadonlySet<string>;
   /** By {@link keysOfLog}. */

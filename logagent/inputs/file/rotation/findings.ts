@@ -22,7 +22,7 @@ export interface Findings {
   /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */
   readonly racedPaths: Set<string>;
   /** The streams whose archives have got other content. */
-  readonly withoutArchive: Set<Checkpoint>;
+  readonly overwrittenArchives: Set<Checkpoint>;
   /** The paths of the known archives that may have got another copy appended, as by `gzip -c app.log >> app.log.gz`. */
   readonly appendedArchives: Set<string>;
   /** The searched paths that have compressed files. */

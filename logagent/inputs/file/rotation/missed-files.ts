@@ -8,6 +8,7 @@ import {
   isCompressedName,
   isDate,
   isNamedAfter,
+  isOnlyDate,
   likelyActivePaths,
   parseCounter,
   parseRotatedName,
@@ -354,9 +355,17 @@ export class MissedFiles {
   #mayBeCopy(file: NamedFile, history: History): boolean {
     const { active, isNamingKnown } = history;
     if (file.stats.size === 0n) return false;
-    if (!hasGeneratedName(file, history) && !this.#hasExtensionName(file, history)) return false;
-    if (active !== undefined && active.place.stats.mtimeNs < file.stats.mtimeNs) return false;
     const head = active && headBeforeWindow(active);
+    const { foundAtMs = 0, followsTruncation } = active?.checkpoint ?? {};
+    const precedesStream = !this.#search.options.isFirst && copiedAtMs(file.stats) <= foundAtMs;
+    // A poll has seen the truncation after this copy, and has reported a loss unless inotify ruled that out.
+    if (precedesStream && followsTruncation === true) return false;
+    const hasCopyName =
+      hasGeneratedName(file, history) ||
+      this.#hasExtensionName(file, history) ||
+      (!precedesStream && head?.length === 0 && isInDatedFolder(file.path, history.path));
+    if (!hasCopyName) return false;
+    if (active !== undefined && active.place.stats.mtimeNs < file.stats.mtimeNs) return false;
     return head === undefined || head.length === 0
       ? !isNamingKnown && !hasOtherType(file, history)
       : this.#search.context.startsWith(file, head) === true;
@@ -668,6 +677,12 @@ function hasOtherType({ path }: NamedFile, { path: log, paths, target }: History
 /** Rotation tools add a number or a date. People add `.bak`. */
 function hasOwnDigits(path: string, logPath: string): boolean {
   return /\d/.test(basename(path).replace(parse(logPath).name, ""));
+}
+
+/** True for `20270101/app.log` beside `app.log`. */
+function isInDatedFolder(path: string, log: string): boolean {
+  const folder = basename(dirname(path));
+  return isOnlyDate(folder) && path === join(dirname(log), folder, basename(log));
 }
 
 /** Whether it is named like the log, with digits that no name rule explains. `app.pid` has none. */

@@ -28,6 +28,7 @@ import {
   isArchive,
   keepsMtime,
   lastWriteNs,
+  MTIME_ROUNDING_NS,
   mayBeGrowing,
   msOf,
   type NamedFile,
@@ -54,7 +55,7 @@ import {
   rank,
   readPlace,
 } from "./match-copy.ts";
-import { copiedAtMs } from "./quick-search.ts";
+import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
 
 /** `copytruncate` truncates a small file this soon after it has copied it. */
 export const TRUNCATION_FOLLOWS_MS = 2_000;
@@ -253,16 +254,15 @@ export class Origins {
     const similar = this.orphansAt(logPath).filter(
       (one) => this.mayHavePlainCopy(one) && matchesCheckpoint({ stats, digest }, this.#comparable(one)),
     );
-    const someRival = (test: (fd: number, size: number) => boolean) =>
-      rivals.some((rival) =>
-        this.#context.peek(rival, (other) => test(other.fd, writtenSize(other.fd, Number(other.stats.size)))),
-      );
     // A backup that was made earlier has the stream's bytes too, but ends before the copy does.
     const isBackup =
-      similar.length > 0 && someRival((other, size) => size > digest.size && beginsWith(other, digest));
+      similar.length > 0 &&
+      this.#someRival(rivals, (other, size) => size > digest.size && beginsWith(other, digest));
     if (isBackup) return digest.size > REPEAT_BYTES_MAX ? DUPLICATE : NEW;
     const alike = similar.filter(
-      (one) => continues(one, digest) || !someRival((other, size) => continues(one, contentOf(other, size))),
+      (one) =>
+        continues(one, digest) ||
+        !this.#someRival(rivals, (other, size) => continues(one, contentOf(other, size))),
     );
     // A deleted stream with the same header must not take the copy of a truncated one.
     alike.sort((a, b) => Number(this.expectsPlainCopy(b)) - Number(this.expectsPlainCopy(a)));
@@ -354,6 +354,7 @@ export class Origins {
       const isCopy =
         !isOtherRotation(place, copy.path) &&
         !isOtherRun(copy, checkpoint) &&
+        (copy.digest !== undefined || this.#mayGuess(copy, checkpoint)) &&
         matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, this.#context);
       if (!isCopy && place.kind === "moved" && !hasFile(place.path, place.stats)) return CHANGING;
       if (!isCopy) continue;
@@ -368,6 +369,20 @@ export class Origins {
       return { kind: "copy", checkpoint, digest: copy.digest, isOriginalGone: place.kind === "gone" };
     }
     return undefined;
+  }
+
+  /** Only the times link an archive that can't be decompressed to a stream. It must not take the place of the stream's real copy. */
+  #mayGuess({ stats, rivals = [] }: Query, checkpoint: Checkpoint): boolean {
+    if (precedesLastWrite(stats, checkpoint)) return false;
+    if (!this.#index.isOrphan(checkpoint) || checkpoint.fingerprint.length === 0) return true;
+    const copies = rivals.filter((one) => !isArchive(one) && mayBeCopyByTime(one.stats, checkpoint));
+    return !this.#someRival(copies, (fd, size) => continues(checkpoint, contentOf(fd, size)));
+  }
+
+  #someRival(rivals: readonly NamedFile[], test: (fd: number, size: number) => boolean): boolean {
+    return rivals.some((rival) =>
+      this.#context.peek(rival, ({ fd, stats }) => test(fd, writtenSize(fd, Number(stats.size)))),
+    );
   }
 
   #asNew({ stats, head, isIntact, logPath, mayBeNew }: ArchiveQuery): Origin {
@@ -458,6 +473,15 @@ function isOtherRun({ logPath, stats, digest }: Query & Copy, checkpoint: Checkp
   if (digest?.size !== seen || writtenAtMs === undefined || !keepsMtime(stats)) return false;
   const mayBeRounded = stats.mtimeNs % NS_PER_SECOND === 0n;
   return !mayBeRounded && !hasMtimeOf(stats, checkpoint);
+}
+
+/** Whether an archive's mtime is too early for the stream. logrotate may give a renamed log's archive one from before its last lines. */
+function precedesLastWrite(stats: FileStamp, checkpoint: Checkpoint): boolean {
+  const { writtenAtMs = 0, truncatedBy } = checkpoint;
+  if (hasMtimeOf(stats, checkpoint)) return false;
+  if (keepsMtime(stats) && truncatedBy === undefined && wasAtPath(checkpoint)) return false;
+  const isRounded = stats.mtimeNs % NS_PER_SECOND === 0n;
+  return msOf(stats.mtimeNs + (isRounded ? MTIME_ROUNDING_NS : 0n)) < writtenAtMs - 1;
 }
 
 /** `app.log.1.gz` was not made from a file that still exists as `app.log.2`. */

@@ -2,6 +2,7 @@
 // each known archive that was written since the last one with its stream.
 
 import { closeSync } from "node:fs";
+import { TimeSlice } from "../../../../base/async/slice.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import { whyUnreadable } from "../../../files/decompress.ts";
 import { archiveHead, beginsWith, digestOfArchive } from "../../../files/digest.ts";
@@ -15,10 +16,12 @@ import {
   isDetached,
   isSelectedArchive,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { isFuture } from "../stream/blind-window.ts";
 import { compare } from "../stream/compare.ts";
 import type { CandidateSearch } from "./candidates.ts";
+import type { DirectoryView } from "./directory-view.ts";
 
-/** `appended`: it has more after the stream's end. `unreadable`: opening it reports why. */
+/** `appended`: the archive has the stream, followed by other lines. */
 type Content = "unchanged" | "overwritten" | "appended" | "changing" | "unreadable";
 
 /** The time of the last complete search can stay the same for many searches, and an archive can take minutes to decompress. */
@@ -27,16 +30,19 @@ const compared = new WeakMap<Checkpoint, { readonly stamp: FileStamp; readonly c
 /** Postpones the log of an overwritten archive. The next search takes that file for an unknown one. */
 export async function findOverwrittenArchives(search: CandidateSearch): Promise<void> {
   const { findings, options } = search;
+  const slice = new TimeSlice(search.context.deps.clock);
   for (const checkpoint of search.places.keys()) {
     const hasArchive = checkpoint.archiveKey !== undefined || checkpoint.isCompressed === true;
     if (!hasArchive || isSelectedArchive(checkpoint)) continue;
+    if (slice.isOver) await slice.yieldTurn(options);
     const archive = await archiveOf(checkpoint, search);
-    if (archive === undefined || msOf(archive.stats.mtimeNs) < options.searchedAtMs) continue;
-    const content = await contentOf(archive, checkpoint, search);
-    // A script that renames its log appends files that the agent follows by other means.
+    if (archive === "moving") findings.racedPaths.add(checkpoint.path);
+    if (typeof archive === "string" || msOf(archive.stats.mtimeNs) < options.searchedAtMs) continue;
+    const content = await checkArchive(archive, checkpoint, search);
+    // If the script renames the log instead, the renamed file has a checkpoint or a loss record of its own.
     if (content === "appended" && checkpoint.truncatedBy !== undefined)
       findings.appendedArchives.add(archive.path);
-    if (content === "overwritten") findings.withoutArchive.add(checkpoint);
+    if (content === "overwritten") findings.overwrittenArchives.add(checkpoint);
     if (content === "overwritten" || content === "changing") findings.racedPaths.add(checkpoint.path);
   }
 }
@@ -44,20 +50,16 @@ export async function findOverwrittenArchives(search: CandidateSearch): Promise<
 async function archiveOf(
   checkpoint: Checkpoint,
   { places, view }: CandidateSearch,
-): Promise<NamedFile | undefined> {
+): ReturnType<DirectoryView["locate"]> {
   const { archiveKey } = checkpoint;
   const place = places.get(checkpoint);
   if (place?.kind === "compressed") return place;
-  if (place?.kind === "gone" || place?.kind === "taken") return undefined;
-  if (archiveKey === undefined && isDetached(checkpoint)) return undefined;
-  const found = await view.locate(
-    checkpoint,
-    archiveKey === undefined ? checkpoint : parseStableKey(archiveKey),
-  );
-  return typeof found === "string" ? undefined : found;
+  if (place?.kind === "gone" || place?.kind === "taken") return "gone";
+  if (archiveKey === undefined && isDetached(checkpoint)) return "gone";
+  return await view.locate(checkpoint, archiveKey === undefined ? checkpoint : parseStableKey(archiveKey));
 }
 
-async function contentOf(
+async function checkArchive(
   archive: NamedFile,
   checkpoint: Checkpoint,
   search: CandidateSearch,
@@ -71,9 +73,10 @@ async function contentOf(
   try {
     const content = await compareArchive(fd, checkpoint, search);
     if (content !== undefined) compared.set(checkpoint, { stamp: stats, content });
-    const isGrowing = () =>
-      whyUnreadable(fd) === "compressed, and damaged" && mayBeGrowing(stats, context.deps.clock.wallMs());
-    return content ?? (isGrowing() ? "changing" : "unreadable");
+    if (content !== undefined) return content;
+    const nowMs = context.deps.clock.wallMs();
+    const isGrowing = mayBeGrowing(stats, nowMs) && !isFuture(msOf(stats.mtimeNs), nowMs);
+    return isGrowing && whyUnreadable(fd) === "compressed, and damaged" ? "changing" : "unreadable";
   } catch (error) {
     if (options.signal.aborted || errorCode(error) === undefined) throw error;
     return "unreadable";

@@ -46,7 +46,12 @@ export async function findOverwrittenCopy(
     msOf(file.stats.mtimeNs) >= sinceMs &&
     (!isInWindow(file) || checkpointsOf(file, facts).length > 0) &&
     !isFirstArchive(file, search);
-  const copy = copyByTimes(await rotatedFiles(search, facts), facts, isReused);
+  // A script may compress its copy after it has emptied the log. But an archive that was only touched has such times too.
+  const log = facts.active?.place.stats;
+  const wasEmptied = log !== undefined && log.size === 0n && log.mtimeNs > log.birthtimeNs;
+  const mayBeOverwritten = search.options.uncheckedPaths.has(facts.path);
+  const mayBeLate = (file: NamedFile) => isCompressedName(file.path) && (wasEmptied || mayBeOverwritten);
+  const copy = copyByTimes(await rotatedFiles(search, facts), facts, { isReused, mayBeLate });
   if (copy === undefined || !mayHaveUnknownLines(copy, facts)) return undefined;
   const awaitsPoll = search.isOpenAndReplaced({ path: copy.path, identity: copy.stats });
   const start = awaitsPoll ? CHANGING : await startOf(copy, search);
@@ -99,7 +104,7 @@ function heldEarlierCopy(copy: NamedFile, facts: PathFacts, { context }: Candida
 function copyByTimes(
   files: readonly NamedFile[],
   facts: PathFacts,
-  isReused: (file: NamedFile) => boolean,
+  { isReused, mayBeLate }: Readonly<Record<"isReused" | "mayBeLate", (file: NamedFile) => boolean>>,
 ): NamedFile | undefined {
   // `app.log.2` gets the older copy, perhaps in the same kernel tick as `app.log.1`.
   const [copy] = files
@@ -107,9 +112,9 @@ function copyByTimes(
     .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs) || (a.path < b.path ? -1 : 1));
   if (copy === undefined) return undefined;
   const copiedNs = copy.stats.mtimeNs;
-  // The log is emptied or replaced after it is copied. That copy may be compressed later.
+  // The log is emptied or replaced after it is copied.
   const isAfterLog = facts.active !== undefined && facts.active.place.stats.mtimeNs < copiedNs;
-  if (isAfterLog && !isCompressedName(copy.path)) return undefined;
+  if (isAfterLog && !mayBeLate(copy)) return undefined;
   // If a known file was renamed afterwards, the script has only made room for it: `cp app.log.1 app.log.2; mv app.log app.log.1`.
   const wasRenamedLater = (file: NamedFile) =>
     file !== copy && file.stats.ctimeNs >= copiedNs && checkpointsOf(file, facts).some(wasAtPath);

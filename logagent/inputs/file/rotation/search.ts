@@ -71,7 +71,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   };
   const candidates = new CandidateSearch({ findings, view, places, paths, context, names }, options);
   await findOverwrittenArchives(candidates);
-  const outdatedPaths = new Set(findings.withoutArchive.values().map(({ path }) => path));
+  const outdatedPaths = new Set(findings.overwrittenArchives.values().map(({ path }) => path));
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
   const wanted: {

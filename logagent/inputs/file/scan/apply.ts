@@ -62,7 +62,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
     streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "another file may have been at the path" });
     if (paths.length > 0) addAmbiguous(checkpoint, paths, streams);
   }
-  for (const checkpoint of findings.withoutArchive)
+  for (const checkpoint of findings.overwrittenArchives)
     streams.dispatch(checkpoint, { kind: "archiveOverwritten" });
   for (const candidate of findings.candidates) {
     const { origin, classification, path, stats } = candidate;

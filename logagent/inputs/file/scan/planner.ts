@@ -465,7 +465,7 @@ function noFindings(): Findings {
     missed: new Map(),
     missedJobs: new Map(),
     racedPaths: new Set(),
-    withoutArchive: new Set(),
+    overwrittenArchives: new Set(),
     appendedArchives: new Set(),
     archivedPaths: new Set(),
   };

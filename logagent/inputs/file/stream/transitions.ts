@@ -134,7 +134,7 @@ export type StreamEvent =
     }
   /** The stream is shipped, and this archive has exactly its bytes. */
   | { readonly kind: "archiveMatched"; readonly archive: FileIdentity }
-  /** Its archive has got other content. */
+  /** Its archive has got other content. If the agent has only ever seen the archive, that ends the stream like a truncation. */
   | { readonly kind: "archiveOverwritten" }
   /** The stream is an archive of its own, which is complete and has this content. */
   | {

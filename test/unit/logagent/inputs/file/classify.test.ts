@@ -106,7 +106,8 @@ const CASES: readonly (readonly [what: string, given: Case, expected: Classifica
     "ambiguous",
   ],
   ["an empty file that was chowned", { files: [["app-2.log", 1, 1, 2]], live: 2, size: 0n }, "ambiguous"],
-  ["a word in place of a suffix", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "ambiguous"],
+  ["a word in place of a suffix", { files: [["app.log.prev", 1, 60, 61]], live: 61 }, "ambiguous"],
+  ["a weekday", { files: [["app.log.Mon", 1, 60, 61]], live: 61 }, "rotated"],
   ["a lock file", { files: [["app.log.lck", 1, 1, 1]], live: 2 }, "other"],
   [
     "the next file of a writer that counts up",
