@@ -1830,14 +1830,15 @@ test("the copy of a log is shipped if the log is then renamed and its entry upda
   assert.deepEqual([...new Set(agent.lines())].sort(), ["1", "2", "3"]);
 });
 
-test("a catch-all's rotated file that is still written keeps its inherited rules after a restart", async (t) => {
-  const redact = [{ pattern: "password=\\S+", replacement: "***" }];
-  const entries = [{ path: "pay.log", redact }, { path: "*" }];
-  const agent = await start(t, { entries, before: "echo password=1 > pay-2.log" });
-  await agent.run("mv pay-2.log pay-2.log.prev");
-  await agent.restartAfter("sleep 2.1; echo password=2 >> pay-2.log.prev");
-  assert.deepEqual(agent.lines(), ["***", "***"]);
-});
+for (const suffix of ["Mon", "prev"])
+  test(`a catch-all's rotated file that is still written keeps its inherited rules after a restart: .${suffix}`, async (t) => {
+    const redact = [{ pattern: "password=\\S+", replacement: "***" }];
+    const entries = [{ path: "pay.log", redact }, { path: "*" }];
+    const agent = await start(t, { entries, before: "echo password=1 > pay-2.log" });
+    await agent.run(`mv pay-2.log pay-2.log.${suffix}`);
+    await agent.restartAfter(`sleep 2.1; echo password=2 >> pay-2.log.${suffix}`);
+    assert.deepEqual(agent.lines(), ["***", "***"]);
+  });
 
 for (const [moved, before, path] of [
   ["app", "mkdir app", "app"],
