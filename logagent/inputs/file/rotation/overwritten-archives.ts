@@ -72,8 +72,10 @@ async function checkArchive(
   const { fd, stats } = opened;
   try {
     const content = await compareArchive(fd, checkpoint, search);
-    if (content !== undefined) compared.set(checkpoint, { stamp: stats, content });
-    if (content !== undefined) return content;
+    if (content !== undefined) {
+      compared.set(checkpoint, { stamp: stats, content });
+      return content;
+    }
     const nowMs = context.deps.clock.wallMs();
     const isGrowing = mayBeGrowing(stats, nowMs) && !isFuture(msOf(stats.mtimeNs), nowMs);
     return isGrowing && whyUnreadable(fd) === "compressed, and damaged" ? "changing" : "unreadable";
