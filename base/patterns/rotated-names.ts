@@ -93,6 +93,11 @@ export function sourceOfArchive(path: string): string {
   return mayHideCompression(path) ? path.replace(/\.[st]$/, ".u") : uncompressedPath(path);
 }
 
+/** The paths of a file's archives in the formats that the agent can read. */
+export function archivePathsOf(path: string): readonly string[] {
+  return ["gz", "zst", "br"].map((extension) => `${path}.${extension}`);
+}
+
 /** The path without its compression extension. */
 export function uncompressedPath(path: string): string {
   return path.replace(COMPRESSED, "");

@@ -9,6 +9,7 @@ import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discov
 import { watchedFoldersMax } from "../../../logagent/inputs/file/discovery/watch-limits.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
+import { NameEvidence } from "../../../logagent/inputs/file/scan/name-evidence.ts";
 import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { type Setup, start } from "./stalled-agent.ts";
@@ -199,6 +200,29 @@ suite("a scan lists a log in a new directory, and before the scan has ended", ()
         );
         await agent.run("sleep 0.03; mkdir -p p/j z; echo 1 > p/j/a.log", { polls: 20 });
         assert.deepEqual([agent.lines(), agent.lostPaths()], [lines, lost]);
+      });
+});
+
+suite("Log4j rotates a log into a new month's directory, and after a scan has listed it there", () => {
+  const rotated = "2027-01/app-2027-01-01-1.log";
+  const rotate = `sleep 0.03; echo 2 >> app.log; mkdir 2027-01 z; mv app.log ${rotated}; echo 3 > app.log`;
+  const compress = `gzip -c ${rotated} > ${rotated}.gz`;
+  for (const path of ["**/*.log", "**/*.log*"])
+    for (const [name, [before, after]] of Object.entries({
+      "compresses it": [":", `${compress}; rm ${rotated}`],
+      "finishes compressing it": [compress, `rm ${rotated}`],
+    }))
+      test(`${name}, with ${path}`, async (t) => {
+        const agent = await start(t, { entries: [{ path }], before: "echo 1 > app.log" });
+        const { listed } = NameEvidence.prototype;
+        const { mock } = t.mock.method(NameEvidence.prototype, "listed");
+        mock.mockImplementationOnce(function (this: NameEvidence, paths) {
+          assert.ok(paths.some((one) => one.endsWith(rotated)));
+          agent.exec(after!);
+          listed.call(this, paths);
+        });
+        await agent.run(`${rotate}; ${before}`, { polls: 20 });
+        assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
       });
 });
 

@@ -57,6 +57,8 @@ export interface TrackedFile {
   readonly renamedFrom: string;
   /** The path that was created just before this file, which may be a hard link to it. */
   possibleTarget?: string | undefined;
+  /** It was created before its directory had a watch. So may its archive have been, without an event. */
+  wasListed?: boolean;
   hasArchive: boolean;
   /** The archive that was created under its name plus an extension, while that is still at this path. */
   ownArchive?: string | undefined;
@@ -200,6 +202,7 @@ export class NameLog {
       const state = whereIs(path);
       if (state === "moved") this.loseTrack(file);
       if (state === "deleted") this.#delete(path);
+      else file.wasListed = true;
     }
   }
 
@@ -390,9 +393,13 @@ export class NameLog {
     // An editor keeps the old version under this name until it has written the new one.
     if (path === `${file.logPath}~`) this.remove(file);
     else if (file.state === "unsure") file.state = "moved";
-    // A rotated file may be compressed into a directory that is not watched.
-    else file.state = file.hasArchive || path !== file.logPath ? "archived" : "deleted";
+    else file.state = mayHaveArchive(file) ? "archived" : "deleted";
   }
+}
+
+/** A rotated file may be compressed into a directory that is not watched. */
+function mayHaveArchive({ hasArchive, wasListed = false, path, logPath }: TrackedFile): boolean {
+  return hasArchive || wasListed || path !== logPath;
 }
 
 export function isTemporaryName(path: string): boolean {

@@ -15,6 +15,7 @@ import { basename, dirname } from "node:path";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   activePathsOf,
+  archivePathsOf,
   isCompressedName,
   isDate,
   parseCounter,
@@ -388,16 +389,17 @@ export class NameEvidence {
   }
 
   /** Whether a stream accounts for a deleted file's own archive. That may be under another log, as for logrotate's copy. */
-  #isInKnownArchive({ state, ownArchive: path, renamedFrom }: TrackedFile): boolean {
-    if (state !== "archived" || path === undefined) return false;
-    const stats = this.#statOf(path);
-    if (stats === undefined) return false;
-    // Another entry's log was moved here, and not written again.
-    const before = [...this.#context.deps.checkpoints.ofPath(renamedFrom)];
-    return (
-      before.some((one) => one.seen > 0 && hasMtimeOf(stats, one)) ||
-      hasStream({ path, stats }, this.#context)
-    );
+  #isInKnownArchive(file: TrackedFile): boolean {
+    return possibleArchivesOf(file).some((path) => {
+      const stats = this.#statOf(path);
+      if (stats === undefined) return false;
+      // Another entry's log was moved here, and not written again.
+      const before = [...this.#context.deps.checkpoints.ofPath(file.renamedFrom)];
+      return (
+        before.some((one) => one.seen > 0 && hasMtimeOf(stats, one)) ||
+        hasStream({ path, stats }, this.#context)
+      );
+    });
   }
 
   /**
@@ -478,6 +480,12 @@ function datedTargetOf({ logPath, possibleTarget }: TrackedFile): string | undef
   const isTime = (suffix: string) => isDate(suffix) || UNIX_TIME.test(suffix);
   const isDated = names.some(({ original, suffix }) => original === basename(logPath) && isTime(suffix));
   return isDated ? possibleTarget : undefined;
+}
+
+function possibleArchivesOf({ state, path, logPath, ownArchive, wasListed }: TrackedFile): readonly string[] {
+  if (state === "archived" && ownArchive !== undefined) return [ownArchive];
+  const isGone = state === "archived" || state === "moved";
+  return wasListed === true && isGone && path === logPath ? archivePathsOf(path) : [];
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {
