@@ -135,9 +135,9 @@ export class CandidateSearch {
   eventsCover(path: string): boolean {
     const { context, options } = this;
     // `searchedAtMs` has a margin for the kernel's coarse clock, which the agent's own times don't need.
-    const searchedAtMs = options.searchedAtMs + KERNEL_TICK_MS;
+    const searchedAtMs = options.searchedAtMs(path) + KERNEL_TICK_MS;
     const wasClockSetBack = searchedAtMs > context.deps.clock.wallMs();
-    return !options.isFirst && !wasClockSetBack && this.names().accountsForAllAt(path, searchedAtMs);
+    return !options.isFirstAt(path) && !wasClockSetBack && this.names().accountsForAllAt(path, searchedAtMs);
   }
 
   /** Finds and classifies the files that are named like rotated files of a path. */
@@ -183,7 +183,7 @@ export class CandidateSearch {
       if (origin.kind === "copy") known.push(file);
       const isUnseen = mayBeNew && origin.kind === "new" && origin.emptyOrphan === undefined;
       // During a stop, a job may have given its log an earlier date.
-      if (isUnseen && !this.options.isFirst && isOlderArchive(file)) {
+      if (isUnseen && !this.options.isFirstAt(logPath) && isOlderArchive(file)) {
         this.#explained.add(fileKeyOf(file.stats));
         this.add({ ...file, logPath, origin, classification: OLDER });
       } else if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
@@ -230,14 +230,14 @@ export class CandidateSearch {
     this.findings.candidates.push(isUntraceable ? { ...candidate, classification: NO_BTIME } : candidate);
   }
 
-  /** Whether a file was created since the last search. */
-  isNew(file: NamedFile): boolean {
-    return isCreatedSince(file, this.options.searchedAtMs, this.context.deps.clock.wallMs());
+  /** Whether a file was created since the last search of its log's path. */
+  isNew(path: string, file: NamedFile): boolean {
+    return isCreatedSince(file, this.options.searchedAtMs(path), this.context.deps.clock.wallMs());
   }
 
   /** Like `isNew`, and also since an entry has covered the path. */
   isNewAt(path: string, file: NamedFile): boolean {
-    if (!this.isNew(file)) return false;
+    if (!this.isNew(path, file)) return false;
     const sinceMs = this.options.coveredSinceMs?.(path);
     return (
       sinceMs === undefined ||
@@ -519,7 +519,7 @@ export class CandidateSearch {
     // The file could be a new log that has left the path before it was opened.
     const isUnseen = (one: TrackedFile) =>
       one.logPath === path && one.arrival !== "earlier" && (one.state !== "named" || one.path !== path);
-    const isCovered = msOf(stats.birthtimeNs) >= this.options.searchedAtMs && this.eventsCover(path);
+    const isCovered = msOf(stats.birthtimeNs) >= this.options.searchedAtMs(path) && this.eventsCover(path);
     return isCovered && !this.names().files.values().some(isUnseen);
   }
 

@@ -72,12 +72,12 @@ export type IsInWindow = (file: NamedFile) => boolean;
 export interface SearchOptions {
   readonly signal: AbortSignal;
   readonly blindWindowOf: BlindWindowRule;
-  /** The time of the last complete search, in milliseconds since the Unix epoch. */
-  readonly searchedAtMs: number;
+  /** When a file or a directory was last covered by a complete search, in milliseconds since the Unix epoch. */
+  readonly searchedAtMs: (path: string) => number;
   /** Set if a new entry continues the last search of an earlier one, which may not have covered each of its paths. */
   readonly coveredSinceMs?: ((path: string) => number) | undefined;
-  /** The last search was by an earlier task, so nothing has watched the paths since. */
-  readonly isFirst: boolean;
+  /** Whether nothing has watched the path since that search, as when it was by an earlier task. */
+  readonly isFirstAt: (path: string) => boolean;
   /** The paths that changed during the last search, or during the rest of its scan. */
   readonly postponedPaths: ReadonlySet<string>;
   /** The paths that changed during the last search itself, which therefore did not check them for missed files. */

@@ -133,7 +133,7 @@ export class MissedFiles {
       ![last, ...checkpoints].some(({ unclear }) => unclear?.includes(file.path));
     // Each rotation may give its copy or archive the same name.
     const needsReport = (file: NamedFile) =>
-      isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs;
+      isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs(path);
     const doubtful = candidates
       .filter(
         (file) =>
@@ -151,7 +151,7 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
-    const sinceMs = Math.max(searchedUntilMs(facts, options.searchedAtMs), successorsOwedFromMs(last));
+    const sinceMs = Math.max(searchedUntilMs(facts, options.searchedAtMs(path)), successorsOwedFromMs(last));
     const overwritten = await findOverwrittenCopy(this.#search, facts, { sinceMs, isInWindow });
     // Even if it is shipped, earlier copies may have been overwritten unseen.
     if (overwritten?.action === "ship")
@@ -248,7 +248,9 @@ export class MissedFiles {
     if (suspects.length === 0) return true;
     // No event shows the targets of a symlink.
     if (history.target !== undefined || suspects.some((file) => isNamedAlike(file, history))) return false;
-    const vacated = this.#search.options.isFirst ? this.#reportedByLastTask(suspects) : this.#vacatedPaths();
+    const vacated = this.#search.options.isFirstAt(history.path)
+      ? this.#reportedByLastTask(suspects)
+      : this.#vacatedPaths();
     const moved = vacated.filter(
       (path) => path !== history.path && !this.#candidates.get(path)?.some(isRotated),
     );
@@ -307,7 +309,7 @@ export class MissedFiles {
     // A search that raced with a rotation has given the new archives their checkpoints, and has not checked this.
     const newArchives = options.uncheckedPaths.has(path)
       ? checkpoints.filter(
-          ({ isCompressed, foundAtMs = 0 }) => isCompressed && foundAtMs >= options.searchedAtMs,
+          ({ isCompressed, foundAtMs = 0 }) => isCompressed && foundAtMs >= options.searchedAtMs(path),
         )
       : [];
     // A file that was empty can't be matched to its archive, so it is evidence for neither.
@@ -357,7 +359,8 @@ export class MissedFiles {
     if (file.stats.size === 0n) return false;
     const head = active && headBeforeWindow(active);
     const { foundAtMs = 0, followsTruncation } = active?.checkpoint ?? {};
-    const precedesStream = !this.#search.options.isFirst && copiedAtMs(file.stats) <= foundAtMs;
+    const precedesStream =
+      !this.#search.options.isFirstAt(history.path) && copiedAtMs(file.stats) <= foundAtMs;
     // A poll has seen the truncation after this copy, and has reported a loss unless inotify ruled that out.
     if (precedesStream && followsTruncation === true) return false;
     const hasCopyName =
@@ -409,7 +412,7 @@ export class MissedFiles {
     // Programs save their state by renaming too, and a running agent has seen whether the path stayed empty.
     const reopenedByMs = lastLeftByMs + REOPEN_MS;
     const wasSeenEmpty = last.leftAtMs !== undefined && last.seenAtMs >= reopenedByMs;
-    const isUnwatched = options.isFirst && !isDone(last) && !wasSeenEmpty;
+    const isUnwatched = options.isFirstAt(history.path) && !isDone(last) && !wasSeenEmpty;
     if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
   }
@@ -525,7 +528,7 @@ export class MissedFiles {
   /** The files created since the last search that belong to no known log. */
   async #listNewFiles(folder: string): Promise<readonly NamedFile[]> {
     const { view, context, findings } = this.#search;
-    const { searchedAtMs } = this.#search.options;
+    const searchedAtMs = this.#search.options.searchedAtMs(folder);
     const nowMs = context.deps.clock.wallMs();
     const isOfOtherEntry = (log: string) => context.isForeign(log) && context.deps.checkpoints.hasPath(log);
     // An exclusion may only be meant to keep `path` from matching the rotated files.

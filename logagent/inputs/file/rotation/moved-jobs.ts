@@ -55,7 +55,11 @@ interface JobFile extends NamedFile {
 export async function findMovedJobs(search: CandidateSearch): Promise<void> {
   const { context, findings, options, paths, view } = search;
   const slice = new TimeSlice(context.deps.clock);
-  const sinceMs = isFuture(options.searchedAtMs, context.deps.clock.wallMs()) ? 0 : options.searchedAtMs;
+  const nowMs = context.deps.clock.wallMs();
+  const sinceMsOf = (logFolder: string) => {
+    const searchedAtMs = options.searchedAtMs(logFolder);
+    return isFuture(searchedAtMs, nowMs) ? 0 : searchedAtMs;
+  };
   const decided = new Set(
     findings.candidates.flatMap((file) => (file.classification?.kind === "ambiguous" ? [] : file.path)),
   );
@@ -64,8 +68,10 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
     paths.keys().filter((path) => paths.get(path)?.checkpoints.length),
     dirname,
   );
-  const filesOf = movedFilesSince(sinceMs, search);
-  const changed = [...options.patternFolders].filter((folder) => view.hasChangedSince(folder, sinceMs));
+  const filesOf = movedFilesSince(sinceMsOf, search);
+  const changed = [...options.patternFolders].filter((folder) =>
+    view.hasChangedSince(folder, sinceMsOf(folder)),
+  );
   // A file belongs to the deepest log directory above it.
   for (const logFolder of changed.sort((a, b) => b.length - a.length)) {
     if (slice.isOver) await slice.yieldTurn(options);
@@ -89,7 +95,7 @@ export async function findMovedJobs(search: CandidateSearch): Promise<void> {
 
 /** Lists the files that may have been moved from a log directory, or marked in it. Without creation times, also the older ones. */
 function movedFilesSince(
-  sinceMs: number,
+  sinceMsOf: (logFolder: string) => number,
   { view, context }: CandidateSearch,
 ): (logFolder: string) => Promise<readonly (ListedFile & Pick<JobFile, "isDeclared">)[]> {
   // Thousands of log directories may have the same matches.
@@ -110,6 +116,7 @@ function movedFilesSince(
             (one) => isAtOrBelow(one, logFolder) || statOf(one)?.dev === statOf(logFolder)?.dev,
           )
         : (byAncestor(matches).get(logFolder) ?? []);
+    const sinceMs = sinceMsOf(logFolder);
     const found = [];
     const isMarked = (path: string) =>
       END_MARK.test(uncompressedPath(path)) &&

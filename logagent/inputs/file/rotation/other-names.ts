@@ -57,7 +57,7 @@ export async function findOtherArchives(search: CandidateSearch, searched: reado
   const folders = new Map<string, string[]>();
   // A directory may have appeared since the last search, with nothing but archives.
   for (const folder of patternFolders)
-    if (view.hasChangedSince(folder, searchedAtMs)) folders.set(folder, []);
+    if (view.hasChangedSince(folder, searchedAtMs(folder))) folders.set(folder, []);
   for (const path of searched) {
     const orphans = search.origins.orphansAt(path);
     // An entry without wildcards has no other paths.
@@ -227,7 +227,7 @@ export class LearnedNames {
     const all = (await Promise.all(folders.map((folder) => view.withTemplate(folder, template))))
       .flat()
       .flatMap((one) => (this.#search.isKnown(one) ? [] : (view.stat(one) ?? [])))
-      .filter((file) => this.#search.isNew(file))
+      .filter((file) => this.#search.isNew(logPath, file))
       .sort(byAge);
     const bySuffix = Map.groupBy(all, ({ path }) => changingPartOf(path).suffix);
     return { all, bySuffix, triedFor: new Set() };
@@ -308,7 +308,7 @@ export class DatedTargets {
       .filter(
         (other) => other !== folder && templateOf(other) === templateOf(folder) && FOLDER_DATE.test(other),
       )
-      .filter((other) => hasChangedSince(other, searchedAtMs));
+      .filter((other) => hasChangedSince(other, searchedAtMs(other)));
   }
 
   async #pathsLike(target: string, folder: string): Promise<readonly string[]> {

@@ -37,7 +37,8 @@ export async function findOverwrittenArchives(search: CandidateSearch): Promise<
     if (slice.isOver) await slice.yieldTurn(options);
     const archive = await archiveOf(checkpoint, search);
     if (archive === "moving") findings.racedPaths.add(checkpoint.path);
-    if (typeof archive === "string" || msOf(archive.stats.mtimeNs) < options.searchedAtMs) continue;
+    if (typeof archive === "string" || msOf(archive.stats.mtimeNs) < options.searchedAtMs(checkpoint.path))
+      continue;
     const content = await checkArchive(archive, checkpoint, search);
     // If the script renames the log instead, the renamed file has a checkpoint or a loss record of its own.
     if (content === "appended" && checkpoint.truncatedBy !== undefined)

@@ -1,7 +1,6 @@
 // With logrotate's `nocreate`, or a library that opens its log at the next line, a path stays empty after a rotation. If the agent
 // never saw the file there, or a crash has lost its checkpoint, only the rotated file shows that the log exists.
 
-import type { BigIntStats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import {
@@ -44,9 +43,10 @@ export async function findVacantPaths(
   const { patternFolders, literalPaths, postponedPaths, searchedAtMs } = options;
   const slice = new TimeSlice(context.deps.clock);
   // A log that was skipped for its age has no checkpoint either, and may have been written during the stop.
-  const mayBeIgnored = options.isFirst && context.entry.ignoreOlderThanSeconds !== undefined;
-  const isNew = ({ identity }: NameMatch) =>
-    mayBeIgnored || identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
+  const mayBeIgnored = (path: string) =>
+    context.entry.ignoreOlderThanSeconds !== undefined && options.isFirstAt(path);
+  const isNew = ({ path, identity: { birthtimeNs } }: NameMatch) =>
+    mayBeIgnored(path) || birthtimeNs === 0n || msOf(birthtimeNs) >= searchedAtMs(path);
   // A file that the glob matches is shipped under its own name.
   const isRotatedName = ({ name, path }: NameMatch, logFolder: string) =>
     name.suffix === ""
@@ -56,10 +56,12 @@ export async function findVacantPaths(
         !mayBeUnrelated({ name, isCompressed: false }, []) &&
         !context.matches(uncompressedPath(path));
   // The file at a path may be another log's, which was renamed. One that came after the scan does not count.
-  const wasVacant = (stats: BigIntStats | undefined) =>
-    stats === undefined ||
-    (stats.isFile() && msOf(stats.birthtimeNs) >= searchedAtMs && !matched.has(fileKeyOf(stats)));
-  const isUnknownLog = (path: string) => !known.has(path) && context.matches(path) && wasVacant(statOf(path));
+  const wasVacant = (path: string) => {
+    const stats = statOf(path);
+    if (stats === undefined) return true;
+    return stats.isFile() && msOf(stats.birthtimeNs) >= searchedAtMs(path) && !matched.has(fileKeyOf(stats));
+  };
+  const isUnknownLog = (path: string) => !known.has(path) && context.matches(path) && wasVacant(path);
   const vacant = new Set(postponedPaths.values().filter(isUnknownLog));
   // Thousands of entries without wildcards may share a directory, so each looks up only its own name.
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
@@ -67,7 +69,7 @@ export async function findVacantPaths(
     if ((await view.declared.matches(path)).paths.size > 0) vacant.add(path);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
-    if (!view.hasChangedSince(logFolder, searchedAtMs)) continue;
+    if (!view.hasChangedSince(logFolder, searchedAtMs(logFolder))) continue;
     for (const folder of foldersToSearch(logFolder, await view.list(logFolder))) {
       if (folder !== logFolder && !ARCHIVE_FOLDER.test(basename(folder))) continue;
       const { byLog } = await view.names(folder);

@@ -353,7 +353,7 @@ export class ScanPlanner {
     findings: Findings,
     options: Omit<
       SearchOptions,
-      "searchedAtMs" | "coveredSinceMs" | "isFirst" | "postponedPaths" | "uncheckedPaths"
+      "searchedAtMs" | "coveredSinceMs" | "isFirstAt" | "postponedPaths" | "uncheckedPaths"
     > & {
       readonly atMs: number;
     },
@@ -370,8 +370,8 @@ export class ScanPlanner {
       ...options,
       postponedPaths: this.#racedPaths,
       uncheckedPaths: this.#uncheckedPaths,
-      isFirst: this.#isFirstSearch,
-      searchedAtMs: this.#unsearchedSinceMs,
+      isFirstAt: () => this.#isFirstSearch,
+      searchedAtMs: () => this.#unsearchedSinceMs,
       coveredSinceMs: inheritedMs === undefined ? undefined : coveredSinceMs,
     });
     options.signal.throwIfAborted();
