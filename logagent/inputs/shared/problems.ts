@@ -50,11 +50,6 @@ export class Problems {
     this.clearOthers(prefix, new Set(problems.keys().map((about) => prefix + about)));
   }
 
-  /** Whether a problem whose subject starts with `prefix` holds the watermark. */
-  holdsWatermarkFor(prefix: string): boolean {
-    return this.#problems.entries().some(([about, one]) => about.startsWith(prefix) && holdsWatermark(one));
-  }
-
   get all(): Iterable<Problem> {
     return this.#problems.values();
   }

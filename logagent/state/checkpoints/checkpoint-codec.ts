@@ -21,11 +21,23 @@ export interface CheckpointContent {
   readonly tombstones?: readonly Tombstone[];
   /** The archives that have failed `run --once`, oldest first. Omitted if empty. */
   readonly unshippedArchives?: readonly string[];
+  /** By entry `path`, and then by the hidden path. Omitted if empty. */
+  readonly hiddenPaths?: StoredHiddenPaths;
   /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
   /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
   readonly isClosed: boolean;
 }
+
+/** A file or a directory that a problem hides from an entry's searches. */
+export interface HiddenPath {
+  /** Its last complete search, in milliseconds since the Unix epoch. */
+  readonly searchedAtMs: number;
+  /** The inode and creation time of a directory that denies access. */
+  readonly folderKey?: string;
+}
+
+type StoredHiddenPaths = Readonly<Record<string, Readonly<Record<string, HiddenPath>>>>;
 
 const CHECKPOINT_VERSION = 2;
 const NEWLINE = 10;
@@ -101,11 +113,13 @@ export function* encodeInSteps(
   { buffers }: Pick<EncodingCache, "buffers"> = newEncodingCache(),
 ): Generator<undefined, readonly Buffer[]> {
   const { losses, removed, files, entries, isClosed, tombstones = [], unshippedArchives = [] } = content;
+  const { hiddenPaths = {} } = content;
   const totals = {
     losses,
     removed: shortAccount(removed),
     ...(tombstones.length > 0 && { graves: tombstones }),
     ...(unshippedArchives.length > 0 && { unshippedArchives }),
+    ...(Object.keys(hiddenPaths).length > 0 && { hiddenPaths }),
   };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
@@ -247,6 +261,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
     removed: { ...newRemovedTotals(), ...totals.removed },
     ...(totals.graves !== undefined && { tombstones: totals.graves }),
     ...(totals.unshippedArchives !== undefined && { unshippedArchives: totals.unshippedArchives }),
+    ...(totals.hiddenPaths !== undefined && { hiddenPaths: totals.hiddenPaths }),
     losses: totals.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };
@@ -266,6 +281,7 @@ function parseTotals(line = "{}"): {
   readonly losses?: number;
   readonly removed?: Partial<RemovedTotals>;
   readonly unshippedArchives?: readonly string[];
+  readonly hiddenPaths?: StoredHiddenPaths;
   readonly graves?: readonly Tombstone[];
 } {
   return JSON.parse(line);

@@ -18,7 +18,13 @@ import {
   newFileId,
   withCommonLayout,
 } from "./checkpoint.ts";
-import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
+import {
+  type CheckpointContent,
+  encodeInSteps,
+  type HiddenPath,
+  newEncodingCache,
+  snapshotOf,
+} from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointIndex } from "./checkpoint-index.ts";
 import { CheckpointWriter, type WriteOptions } from "./checkpoint-writer.ts";
@@ -63,6 +69,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
   readonly #unshippedArchives: Set<string>;
+  /** By entry `path`. */
+  readonly #hiddenPaths = new Map<string, ReadonlyMap<string, HiddenPath>>();
   readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
@@ -87,6 +95,8 @@ export class CheckpointStore implements AsyncDisposable {
     this.hadUncleanShutdown = !content.isClosed;
     this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
+    for (const [entry, paths] of Object.entries(content.hiddenPaths ?? {}))
+      if (this.#applied.has(entry)) this.#hiddenPaths.set(entry, new Map(Object.entries(paths)));
     for (const checkpoint of content.files)
       this.#index.add(withCommonLayout(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true }));
     this.#writer = new CheckpointWriter({
@@ -321,6 +331,16 @@ export class CheckpointStore implements AsyncDisposable {
     this.#writer.touch();
   }
 
+  hiddenPathsOf(entryPath: string): ReadonlyMap<string, HiddenPath> {
+    return this.#hiddenPaths.get(entryPath) ?? new Map();
+  }
+
+  setHiddenPaths(entryPath: string, paths: ReadonlyMap<string, HiddenPath>): void {
+    if (paths.size === 0) this.#hiddenPaths.delete(entryPath);
+    else this.#hiddenPaths.set(entryPath, paths);
+    this.#writer.touch();
+  }
+
   wasApplied(entryPath: string): boolean {
     return this.lostEverything || this.#applied.has(entryPath);
   }
@@ -384,6 +404,9 @@ export class CheckpointStore implements AsyncDisposable {
         removed: this.#removed,
         tombstones: this.tombstones.all(),
         unshippedArchives: [...this.#unshippedArchives].slice(-UNSHIPPED_ARCHIVES_MAX),
+        hiddenPaths: Object.fromEntries(
+          this.#hiddenPaths.entries().map(([entry, paths]) => [entry, Object.fromEntries(paths)]),
+        ),
         losses: lastLoss,
         isClosed: how.isLast,
       },

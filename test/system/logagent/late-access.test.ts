@@ -19,6 +19,8 @@ inNamespace(
       { path: "logs/app.log" },
       { path: "*/*.log" },
       { path: "logs/*.log", excludePaths: ["/**/debug.log"] },
+      { path: "*/*.log", excludePaths: ["/**/debug.log"] },
+      { path: "*/app.log", excludePaths: ["/**/debug.log"] },
     ])
       test(`${JSON.stringify(entry)}: a restart doesn't skip what was rotated in a directory that is still unreadable`, async (t) => {
         const agent = await start(t, {
@@ -60,6 +62,101 @@ inNamespace(
       await agent.run("chmod 755 logs", SEARCH);
       const shipped = agent.sink.arrived.map(({ path, value }) => `${basename(path)}: ${value}`).sort();
       assert.deepEqual([shipped, agent.losses()], [["job-1.log: 1", "job-2.log: 2", "job-3.log: 3"], []]);
+    });
+
+    const busy = {
+      entries: [{ path: "*/*.log" }],
+      before: "mkdir logs other; echo 0 > other/a.log; chmod 0 logs",
+    };
+    const rotate = ["echo a > logs/app.log", "mv logs/app.log logs/app.log.1", "echo b > logs/app.log"];
+
+    for (const hasRestart of [false, true])
+      test(`a job's compressed log is shipped, although other directories were searched${hasRestart ? " and the agent restarted" : ""}`, async (t) => {
+        const agent = await start(t, busy);
+        await agent.run(whileLocked("echo 1 > logs/job-1.log", "gzip logs/job-1.log"), SEARCH);
+        await agent.run(script("echo 2 >> other/a.log"), SEARCH);
+        if (hasRestart) await agent.runWhileStopped(script());
+        await agent.run("chmod 755 logs", SEARCH);
+        await agent.runWhileStopped(script());
+        assert.deepEqual([agent.lines(), agent.losses()], [["0", "2", "1"], []]);
+        const { checkpoints } = agent.tasks[0]!.source.streams.context.deps;
+        assert.equal(checkpoints.hiddenPathsOf(agent.tasks[0]!.entry.path).size, 0);
+      });
+
+    test("a rotated log is shipped if its directory was unreadable for days", async (t) => {
+      const agent = await start(t, busy);
+      await agent.run(whileLocked(...rotate), SEARCH);
+      t.mock.method(agent.clock, "wallMs", () => Date.now() + 3 * 86_400_000);
+      await agent.run(":", SEARCH);
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "a", "b"], []]);
+    });
+
+    test("what was rotated before the entry existed stays behind", async (t) => {
+      const before = script(
+        "mkdir logs",
+        ...rotate,
+        "echo c > logs/job.log",
+        "gzip logs/job.log",
+        "chmod 0 logs",
+      );
+      const agent = await start(t, { ...busy, before });
+      await agent.runWhileStopped(script());
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["b"], []]);
+    });
+
+    test("a directory keeps the time of an unreadable parent that is fixed first", async (t) => {
+      const agent = await start(t, { ...busy, entries: [{ path: "**/*.log" }] });
+      const job = ["mkdir logs/j", "echo 1 > logs/j/1.log", "gzip logs/j/1.log", "chmod 0 logs/j"];
+      await agent.run(whileLocked(...job), SEARCH);
+      await agent.run("chmod 755 logs", SEARCH);
+      await agent.run("chmod 755 logs/j", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+    });
+
+    test("an unreadable directory that is fixed and renamed is shipped without a loss", async (t) => {
+      const agent = await start(t, busy);
+      await agent.run(whileLocked(...rotate), SEARCH);
+      await agent.runWhileStopped("chmod 755 logs; mv logs ready");
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "a", "b"], []]);
+    });
+
+    for (const [path, lost] of [
+      ["*/*.log", "logs/*.log"],
+      ["*/app.log", "logs/app.log"],
+      ["*/sub/*.log", "logs/sub/*.log"],
+    ] as const)
+      for (const [how, command] of Object.entries({
+        deleted: "chmod 755 logs; rm -r logs",
+        replaced: "chmod 755 logs; rm -r logs; sleep 0.05; mkdir logs",
+      }))
+        for (const run of ["run", "runWhileStopped"] as const)
+          test(`${path}: an unreadable directory that is ${how} is one possible loss (${run})`, async (t) => {
+            const agent = await start(t, { ...busy, entries: [{ path }] });
+            await agent.run(whileLocked("echo a > logs/app.log"), SEARCH);
+            await agent[run](command);
+            await agent.run(":", SEARCH);
+            await agent.runWhileStopped(script());
+            assert.deepEqual(agent.lostPaths(), [lost]);
+          });
+
+    test("an unreadable directory is no loss if it turns out to lack the glob's subdirectory", async (t) => {
+      const agent = await start(t, { ...busy, entries: [{ path: "*/sub/*.log" }] });
+      await agent.run(":", SEARCH);
+      await agent.run("chmod 755 logs", SEARCH);
+      await agent.run("rmdir logs", SEARCH);
+      assert.deepEqual(agent.losses(), []);
+    });
+
+    test("an unreadable directory is no loss if it is excluded and deleted", async (t) => {
+      const entry = { path: "*/*.log" };
+      const agent = await start(t, { ...busy, entries: [entry] });
+      await agent.runWhileStopped(() => {
+        Object.assign(entry, { excludePaths: ["/**/logs/logs/**"] });
+        agent.exec("rmdir logs");
+      });
+      assert.deepEqual([agent.lines(), agent.losses()], [["0"], []]);
     });
 
     test("an unreadable log that is compressed is no loss once its archive is readable", async (t) => {

@@ -191,15 +191,6 @@ export class PathOwners {
     return this.#order.get(entry)?.excluded?.has(path) === true;
   }
 
-  /** Whether `excludePaths`, or an earlier entry of another sink, may keep files from the entry. */
-  mayLeaveOut(entry: string): boolean {
-    const own = this.#order.get(entry);
-    if (own === undefined || own.excluded !== undefined) return true;
-    return [...this.#byFolder.besides(own.globs)].some(
-      ({ isElsewhere, place }) => isElsewhere && place < own.place,
-    );
-  }
-
   /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
   excludesLess({ path, excludePaths = [] }: OwnerConfig): boolean {
     const now = this.#order.get(path)?.excludePaths ?? [];

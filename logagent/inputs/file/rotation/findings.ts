@@ -88,11 +88,6 @@ export interface SearchOptions {
   readonly literalPaths: readonly string[];
 }
 
-/** Whether the entry's glob has matched any file. */
-export function hasMatches({ scanResults }: Findings): boolean {
-  return scanResults.values().some(({ isMatched }) => isMatched);
-}
-
 /** An active file's fingerprint before its blind window. Empty if unknown. */
 export function headBeforeWindow({
   checkpoint,

@@ -10,7 +10,7 @@ import {
   patternIn,
 } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
-import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { holdsWatermark, type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import {
   fileAt,
   findFiles,
@@ -55,6 +55,8 @@ export interface GlobMatches {
   readonly literalPaths: readonly string[];
   /** False: a directory could not be read, or a limit was reached. */
   readonly isComplete: boolean;
+  /** The problems that may hide files until they are fixed. */
+  readonly hidingProblems: readonly Problem[];
   /** The files have names only in `folders`, and no link leads to them. */
   readonly hasNoLinks: boolean;
   /** Some old files are not in `present`. Only a full scan sees that one is written again. */
@@ -88,11 +90,6 @@ export class GlobMatcher {
     this.#hasWildFolders = this.#globs.some((glob) =>
       glob.segments.slice(0, -1).some((segment) => segment.kind !== "literal"),
     );
-  }
-
-  /** Whether a problem, such as an unreadable directory, may have hidden files from the last scan. */
-  get mayMissFiles(): boolean {
-    return [ABOUT_FOLDER, ABOUT_STAT].some((about) => this.#context.problems.holdsWatermarkFor(about));
   }
 
   /** Whether adding or removing this name may change the matches. */
@@ -134,11 +131,12 @@ export class GlobMatcher {
     options.onListed?.(found.seenFiles);
     const isPartial = options.within !== undefined;
     if (deps.owners.entryCount > 1) options.onLinks?.(possibleLinks(found), { isPartial });
-    let present = await this.#statAll(found.paths, options);
+    let stated = await this.#statAll(found.paths, options);
     const hasNoSymlinks = found.firstLink === undefined;
-    const targets = hasNoSymlinks ? [] : this.#unlistedTargets(present, found.paths);
+    const targets = hasNoSymlinks ? [] : this.#unlistedTargets(stated.present, found.paths);
     if (targets.length > 0)
-      present = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
+      stated = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
+    const { present, refused } = stated;
     await this.#own.removeFrom(present, { ...options, hasNoSymlinks, isPartial });
     const misspelled =
       found.paths.length === 0 && !isPartial ? literalNameProblem(patterns.path, mounts) : undefined;
@@ -154,6 +152,7 @@ export class GlobMatcher {
       literalPaths: this.#isLiteral ? found.paths : [],
       folders: found.folders,
       isComplete: found.problems.length === 0,
+      hidingProblems: [...found.problems, ...found.refusals, ...refused.values()].filter(holdsWatermark),
     };
   }
 
@@ -180,7 +179,7 @@ export class GlobMatcher {
   async #statAll(
     paths: readonly string[],
     options: Abortable & { readonly within?: Subtrees },
-  ): Promise<Map<string, MatchedFile>> {
+  ): Promise<{ readonly present: Map<string, MatchedFile>; readonly refused: ReadonlyMap<string, Problem> }> {
     const { deps, entry, problems, confine, openLimits } = this.#context;
     const binaries = new Map(
       this.#binaries.entries().filter(([path]) => options.within?.has(path) === false),
@@ -229,7 +228,7 @@ export class GlobMatcher {
     this.#context.binaryPaths = new Set(binaries.keys());
     overlaps.report(problems);
     problems.replace(ABOUT_STAT, refused);
-    return present;
+    return { present, refused };
   }
 }
 

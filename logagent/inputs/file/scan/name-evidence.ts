@@ -174,6 +174,12 @@ export class NameEvidence {
     if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
   }
 
+  /** Reports a directory that is gone, and whose logs no scan has listed. Without `anyDepth`, not if only `**` matches it. */
+  reportFolder(folder: string, options = { anyDepth: true }): void {
+    const pattern = this.#pattern.logsIn(folder, options).find((one) => this.#maySelectSome(one));
+    if (pattern !== undefined) this.#report(pattern);
+  }
+
   /** Call this while the task still has its watches. The next run has only the checkpoints. */
   beforeStop(): void {
     this.#drain();
@@ -360,13 +366,9 @@ export class NameEvidence {
   }
 
   #reportMissedFolders(entered: ReadonlySet<string> = new Set()): void {
-    for (const { path, wasOverdue } of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
-      // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
-      const pattern = this.#pattern
-        .logsIn(path, { anyDepth: wasOverdue })
-        .find((one) => this.#maySelectSome(one));
-      if (pattern !== undefined) this.#report(pattern);
-    }
+    // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
+    for (const { path, wasOverdue } of this.#newFolders.takeMissed(entered, this.#scannedEvents))
+      this.reportFolder(path, { anyDepth: wasOverdue });
   }
 
   /** Other entries, `excludePaths` and the selection of pods decide by a log's path, so two unlike examples stand for all. */

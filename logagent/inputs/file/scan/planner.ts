@@ -10,13 +10,12 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { whyPolled } from "../discovery/watch-mode.ts";
 import { yieldToEarlierEntry } from "../reader/renamed-to-entry.ts";
-import {
-  type BlindWindowRule,
-  type Findings,
-  hasMatches,
-  type MatchedFile,
-  type PathFacts,
-  type SearchOptions,
+import type {
+  BlindWindowRule,
+  Findings,
+  MatchedFile,
+  PathFacts,
+  SearchOptions,
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
@@ -33,6 +32,7 @@ import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations, applyUnshippedEnds, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
+import { HiddenPaths } from "./hidden-paths.ts";
 import { mayHaveRotatedFiles, needsSearch } from "./isolated-changes.ts";
 import { moveToMatchedPaths, OwnFileLinks, updateOtherLinks, updateOwnLinks } from "./linked-paths.ts";
 import { GlobMatcher, type GlobMatches, type MatchOptions } from "./matches.ts";
@@ -59,6 +59,11 @@ export interface ScanPlan {
   readonly atMs: number;
 }
 
+interface PlanListeners extends Pick<MatchOptions, "onListed"> {
+  /** Gets a directory that was deleted while it was unreadable. */
+  readonly onHiddenFolderGone?: (folder: string) => void;
+}
+
 /** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
 export class ScanPlanner {
   readonly pattern: GlobMatcher;
@@ -71,6 +76,8 @@ export class ScanPlanner {
   readonly #context: SourceContext;
   readonly #streams: Streams;
   readonly #coveredSince: CoveredSince;
+  readonly #hidden: HiddenPaths;
+  readonly #onHiddenFolderGone: PlanListeners["onHiddenFolderGone"];
   /** The version of the owners at the last search. */
   #ownersVersion = -1;
   #searchedAtMs: number | undefined;
@@ -85,7 +92,7 @@ export class ScanPlanner {
   /** Watches report every change of the names in `folders`, and the files have no other names. See ADR 16. */
   isWatched = false;
 
-  constructor(streams: Streams, onListed?: MatchOptions["onListed"]) {
+  constructor(streams: Streams, { onListed, onHiddenFolderGone }: PlanListeners = {}) {
     const links = new OwnFileLinks(streams.context);
     const onLinks: MatchOptions["onLinks"] = (paths, { isPartial }) =>
       links.update(paths, { rereadsAll: !isPartial && this.#isSearchDue });
@@ -96,6 +103,8 @@ export class ScanPlanner {
     this.pattern = new GlobMatcher(streams.context);
     this.archives = streams.context.entry.archives === true ? new SelectedArchives(streams) : undefined;
     this.#coveredSince = new CoveredSince(streams.context);
+    this.#hidden = new HiddenPaths(streams.context);
+    this.#onHiddenFolderGone = onHiddenFolderGone;
   }
 
   /** The folders that would show a new file. A full scan replaces the set, and a partial one changes it. */
@@ -130,7 +139,7 @@ export class ScanPlanner {
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, isComplete, patternFolders, literalPaths } = await this.#matchPattern(options);
+    const { present, isComplete, patternFolders, literalPaths } = await this.#matchPattern(atMs, options);
     forgetBinaries(streams);
     const isSteady = this.#isSteady(present);
     if (isSteady && !this.#isSearchDue) {
@@ -264,9 +273,16 @@ export class ScanPlanner {
     );
   }
 
-  async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
+  async #matchPattern(atMs: number, options: Abortable): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
     const found = await this.pattern.match({ ...options, ...this.#listeners });
+    const searchedAtMs = this.#searchedAtMs ?? this.#lastSearchMs() ?? atMs;
+    const gone = this.#hidden.update({
+      problems: found.hidingProblems,
+      folders: found.folders,
+      searchedAtMs,
+    });
+    for (const folder of gone) this.#onHiddenFolderGone?.(folder);
     if (!this.#isSearchDue && (await this.#hasNewRotatedFiles(found))) this.#context.timing.nextSearchMs = 0;
     const { present, folders, hasNoLinks } = found;
     if (this.#isSearchDue || this.#context.deps.owners.entryCount > 1) updateOwnLinks(this.#context, folders);
@@ -301,7 +317,7 @@ export class ScanPlanner {
     const { timing, deps } = this.#context;
     if (!this.#isSearchDue) return true;
     const beganAtMs = deps.clock.monotonicMs();
-    if (timing.nextSearchMs === 0) return false;
+    if (timing.nextSearchMs === 0 || this.#hidden.needsSearch) return false;
     // A scan without a search misses the rotated file of a log that has come and gone.
     if (this.folders.values().some((folder) => hasChangedSince(folder, this.#unsearchedSinceMs)))
       return false;
@@ -327,7 +343,8 @@ export class ScanPlanner {
     const { timing, deps, entry } = this.#context;
     return (
       deps.clock.monotonicMs() >= timing.nextSearchMs ||
-      deps.owners.versionFor(entry.path) !== this.#ownersVersion
+      deps.owners.versionFor(entry.path) !== this.#ownersVersion ||
+      this.#hidden.needsSearch
     );
   }
 
@@ -363,16 +380,19 @@ export class ScanPlanner {
     // If the search fails, the next scan repeats it.
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
-    const inheritedMs = this.#isFirstSearch ? this.#coveredSince.inheritedMs : undefined;
-    this.#searchedAtMs ??= this.#lastSearchMs(inheritedMs) ?? options.atMs;
-    const coveredSinceMs = (path: string) => this.#coveredSince.at(path) ?? options.atMs;
+    this.#searchedAtMs ??= this.#lastSearchMs() ?? options.atMs;
+    const coveredSinceMs = (path: string) => this.#coveredSinceMs(path) ?? options.atMs;
     await search(findings, this.#streams, {
       ...options,
       postponedPaths: this.#racedPaths,
       uncheckedPaths: this.#uncheckedPaths,
-      isFirstAt: () => this.#isFirstSearch,
-      searchedAtMs: () => this.#unsearchedSinceMs,
-      coveredSinceMs: inheritedMs === undefined ? undefined : coveredSinceMs,
+      isFirstAt: (path) => this.#isFirstSearch || this.#hidden.searchedAtMs(path) !== undefined,
+      searchedAtMs: (path) =>
+        Math.min(
+          this.#unsearchedSinceMs,
+          (this.#hidden.searchedAtMs(path) ?? Number.POSITIVE_INFINITY) - KERNEL_TICK_MS,
+        ),
+      coveredSinceMs: this.#inheritedMs === undefined ? undefined : coveredSinceMs,
     });
     options.signal.throwIfAborted();
     this.#uncheckedPaths = new Set(findings.racedPaths);
@@ -382,26 +402,35 @@ export class ScanPlanner {
     applyCandidates(findings, this.#streams);
     await applyUnshippedEnds(findings, this.#context, options);
     await archives?.apply(findings, options);
-    // If it has found anything, the time must advance. Otherwise archives would be shipped again once their checkpoints are dropped.
-    const wasLockedOut =
-      this.pattern.mayMissFiles && findings.candidates.length === 0 && !hasMatches(findings);
-    if (findings.racedPaths.size === 0 && !wasLockedOut) {
+    if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;
+      this.#hidden.searched();
     }
     this.#racedPaths = findings.racedPaths;
     this.#ownersVersion = version;
   }
 
   /** When an earlier task last searched. A new entry continues that search if it has taken over checkpoints. */
-  #lastSearchMs(inheritedMs: number | undefined): number | undefined {
+  #lastSearchMs(): number | undefined {
     const { entry, deps } = this.#context;
     const searched = [...deps.checkpoints.ofEntry(entry.path)].filter(showsSearch);
     const appliedMs =
-      deps.checkpoints.appliedAtMs(entry.path) ?? (searched.length > 0 ? inheritedMs : undefined);
+      deps.checkpoints.appliedAtMs(entry.path) ?? (searched.length > 0 ? this.#inheritedMs : undefined);
     if (appliedMs === undefined) return undefined;
     // A file is also seen when its task stops, without a search.
     return searched.reduce((ms, { seenAtMs }) => Math.max(ms, seenAtMs - SEARCH_BEFORE_STOP_MS), appliedMs);
+  }
+
+  get #inheritedMs(): number | undefined {
+    return this.#isFirstSearch ? this.#coveredSince.inheritedMs : undefined;
+  }
+
+  /** No checkpoint can have expired for a file that was hidden, so its time has no lower limit. */
+  #coveredSinceMs(path: string): number | undefined {
+    const coveredMs = this.#coveredSince.at(path);
+    const hiddenMs = this.#hidden.searchedAtMs(path);
+    return hiddenMs === undefined ? coveredMs : Math.min(hiddenMs, coveredMs ?? hiddenMs);
   }
 
   /** A new file may leave its path before it is opened, so the next search must cover its creation again. */
@@ -427,7 +456,7 @@ export class ScanPlanner {
       checkpoints,
       active: active?.checkpoint,
       isWrittenUnwatched,
-      coveredSinceMs: () => this.#coveredSince.at(path),
+      coveredSinceMs: () => this.#coveredSinceMs(path),
       nowMs,
     });
     if (sinceMs === undefined) return undefined;

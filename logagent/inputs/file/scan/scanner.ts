@@ -7,7 +7,6 @@ import { ABOUT_ENCODING } from "../reader/encodings.ts";
 import type { Doubt } from "../reader/search-coverage.ts";
 import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
 import { mayStillWrite } from "../registry/late-writes.ts";
-import { hasMatches } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
@@ -53,7 +52,10 @@ export class Scanner {
   constructor(streams: Streams) {
     this.#context = streams.context;
     this.#streams = streams;
-    this.planner = new ScanPlanner(streams, (paths) => this.evidence.listed(paths));
+    this.planner = new ScanPlanner(streams, {
+      onListed: (paths) => this.evidence.listed(paths),
+      onHiddenFolderGone: (folder) => this.evidence.reportFolder(folder),
+    });
     this.evidence = new NameEvidence(streams, this.planner.pattern);
   }
 
@@ -143,7 +145,9 @@ export class Scanner {
 
     const { racedPaths } = findings;
     if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
-    if (!this.#isMarked && (this.#mayMarkApplied(scanPlan) || !deps.checkpoints.wasApplied(entry.path))) {
+    // The next run starts the blind window of each unknown path at that time, so only a sure scan may advance it.
+    const isSure = scanPlan.hasSearched && racedPaths.size === 0;
+    if (!this.#isMarked && (isSure || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }
@@ -162,16 +166,6 @@ export class Scanner {
     reportAmbiguous(findings, streams);
     applySearched(findings, atMs, streams);
     forgetFinished(findings, steps, streams);
-  }
-
-  /** The next run starts the blind window of each unknown path at that time, so only a sure scan may advance it. */
-  #mayMarkApplied({ findings, hasSearched }: ScanPlan): boolean {
-    const { entry, deps } = this.#context;
-    if (!hasSearched || findings.racedPaths.size > 0) return false;
-    if (!this.planner.pattern.mayMissFiles) return true;
-    const mayReadSome = this.planner.folders.size > 1 || hasMatches(findings);
-    // An earlier time would ship the rotated files that were left out there, if that ends during a stop.
-    return mayReadSome && deps.owners.mayLeaveOut(entry.path);
   }
 
   async #act({ steps, findings: { racedPaths } }: ScanPlan, options: Abortable): Promise<void> {

@@ -215,6 +215,19 @@ suite("checkpoints on disk", () => {
       assert.ok(!again.wasApplied("/var/log/other"));
     });
 
+    test("keeps the hidden paths of an entry across a restart, until it has none", async () => {
+      const entry = "/var/log/*/*.log";
+      const hidden = new Map([["/var/log/private", { searchedAtMs: 7, folderKey: "12:34" }]]);
+      for (const paths of [hidden, new Map()]) {
+        const store = await open();
+        store.markApplied(entry);
+        store.setHiddenPaths(entry, paths);
+        await store.close();
+        assert.deepEqual((await open()).hiddenPathsOf(entry), paths);
+      }
+      assert.doesNotMatch(readFileSync(current(), "utf8"), /hiddenPaths/);
+    });
+
     test("open() uses the previous checkpoints when the newest are damaged", async () => {
       const store = await open();
       const checkpoint = store.create(fields("/var/log/a"));
