@@ -23,6 +23,8 @@ export interface CheckpointContent {
   readonly unshippedArchives?: readonly string[];
   /** By entry `path`, and then by the hidden path. Omitted if empty. */
   readonly hiddenPaths?: StoredHiddenPaths;
+  /** When expired checkpoints were last removed, in milliseconds since the Unix epoch. Absent before 0.6.0. */
+  readonly prunedAtMs?: number;
   /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
   /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
@@ -113,10 +115,11 @@ export function* encodeInSteps(
   { buffers }: Pick<EncodingCache, "buffers"> = newEncodingCache(),
 ): Generator<undefined, readonly Buffer[]> {
   const { losses, removed, files, entries, isClosed, tombstones = [], unshippedArchives = [] } = content;
-  const { hiddenPaths = {} } = content;
+  const { hiddenPaths = {}, prunedAtMs } = content;
   const totals = {
     losses,
     removed: shortAccount(removed),
+    prunedAtMs,
     ...(tombstones.length > 0 && { graves: tombstones }),
     ...(unshippedArchives.length > 0 && { unshippedArchives }),
     ...(Object.keys(hiddenPaths).length > 0 && { hiddenPaths }),
@@ -262,6 +265,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
     ...(totals.graves !== undefined && { tombstones: totals.graves }),
     ...(totals.unshippedArchives !== undefined && { unshippedArchives: totals.unshippedArchives }),
     ...(totals.hiddenPaths !== undefined && { hiddenPaths: totals.hiddenPaths }),
+    ...(totals.prunedAtMs !== undefined && { prunedAtMs: totals.prunedAtMs }),
     losses: totals.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };
@@ -282,6 +286,7 @@ function parseTotals(line = "{}"): {
   readonly removed?: Partial<RemovedTotals>;
   readonly unshippedArchives?: readonly string[];
   readonly hiddenPaths?: StoredHiddenPaths;
+  readonly prunedAtMs?: number;
   readonly graves?: readonly Tombstone[];
 } {
   return JSON.parse(line);

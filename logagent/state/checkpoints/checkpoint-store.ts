@@ -55,6 +55,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly lostEverything: boolean;
   /** The previous run did not shut down cleanly. */
   readonly hadUncleanShutdown: boolean;
+  /** No checkpoint has expired since this time, in milliseconds since the Unix epoch. The pruner sets it before a write. */
+  prunedAtMs: number;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
   /** Called when a write has finished or failed. */
@@ -93,6 +95,7 @@ export class CheckpointStore implements AsyncDisposable {
     });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
+    this.prunedAtMs = content.prunedAtMs ?? options.clock.wallMs();
     this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
     for (const [entry, paths] of Object.entries(content.hiddenPaths ?? {}))
@@ -407,6 +410,7 @@ export class CheckpointStore implements AsyncDisposable {
         hiddenPaths: Object.fromEntries(
           this.#hiddenPaths.entries().map(([entry, paths]) => [entry, Object.fromEntries(paths)]),
         ),
+        prunedAtMs: this.prunedAtMs,
         losses: lastLoss,
         isClosed: how.isLast,
       },

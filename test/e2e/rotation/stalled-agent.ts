@@ -11,6 +11,7 @@ import { followPaths } from "../../../logagent/inputs/file/follow-paths.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
 import type { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
+import { PRUNE_INTERVAL_MS } from "../../../logagent/inputs/file/registry/pruner.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ensureLogrotate } from "../../support/deps/programs.js";
@@ -53,6 +54,7 @@ export async function start(
   const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
   // Files have the kernel's times.
   t.mock.method(fixture.clock, "wallMs", Date.now);
+  fixture.checkpoints.prunedAtMs = Date.now();
   let deps: TailDeps = {
     ...fixture.deps,
     stopGoal,
@@ -119,6 +121,13 @@ export async function start(
       await followPaths(config(), deps);
       tasks.push(...startTasks().reverse());
       await run(":", { polls: 20 });
+    },
+    /** Lets the checkpoints expire whose files are long gone. */
+    async prune() {
+      await run(":", { polls: 24, everyMs: PRUNE_INTERVAL_MS / 20 });
+      fixture.checkpoints.touch();
+      await fixture.checkpoints.persisted();
+      return [...fixture.checkpoints.all()].length;
     },
     /** Starts the task of an entry that was put in front of the others. */
     async addFirstEntry() {

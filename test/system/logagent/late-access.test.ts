@@ -87,7 +87,7 @@ inNamespace(
       const agent = await start(t, busy);
       await agent.run(whileLocked(...rotate), SEARCH);
       t.mock.method(agent.clock, "wallMs", () => Date.now() + 3 * 86_400_000);
-      await agent.run(":", SEARCH);
+      await agent.prune();
       await agent.run("chmod 755 logs", SEARCH);
       assert.deepEqual([agent.lines(), agent.losses()], [["0", "a", "b"], []]);
     });

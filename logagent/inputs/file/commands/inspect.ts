@@ -34,7 +34,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   const { signal } = new AbortController();
   const { findings, steps } = await new ScanPlanner(new Streams(context)).plan({ signal });
   const unclear = ambiguousFiles(findings, context);
-  const archivesSinceMs = retainedSinceMs(steps, deps.clock.wallMs());
+  const archivesSinceMs = archivesKnownSinceMs(steps, deps.clock.wallMs());
   const past = await new ScanPlanner(new Streams(context)).plan({
     signal,
     blindWindowOf: (facts) => allBlindWindows(facts, archivesSinceMs),
@@ -127,7 +127,7 @@ function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): R
 }
 
 /** An archive from before this time may be a copy of a file whose checkpoint has been pruned. */
-function retainedSinceMs(steps: readonly Step[], nowMs: number): number {
+function archivesKnownSinceMs(steps: readonly Step[], nowMs: number): number {
   const deleted = steps.filter(
     ({ scanResult: { place } }) => place.kind === "gone" || place.kind === "compressed",
   );

@@ -26,6 +26,11 @@ interface PrunerDeps {
   readonly logger: Logger;
 }
 
+/** Every file that was seen since this time still has its checkpoint, however long the agent was stopped. In milliseconds since the Unix epoch. */
+export function retainedSinceMs({ checkpoints, clock }: Pick<PrunerDeps, "checkpoints" | "clock">): number {
+  return Math.min(checkpoints.prunedAtMs, clock.wallMs()) - CHECKPOINT_RETENTION_MS;
+}
+
 /** Makes the store remove the checkpoints of files that are long gone, when it is written anyway. */
 export function startPruning(deps: PrunerDeps): void {
   const { checkpoints, clock, logger } = deps;
@@ -47,6 +52,7 @@ export function startPruning(deps: PrunerDeps): void {
     ))
       if ((await locate(checkpoint)).kind === "gone" && !isInEmptyContainerFolder(checkpoint.path))
         gone.push(checkpoint);
+    checkpoints.prunedAtMs = nowMs;
     // Some may have been seen again while the directories were listed.
     for (const checkpoint of gone.filter(isStale)) {
       commitWithoutTask(deps, checkpoint, {

@@ -1,7 +1,7 @@
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { PatternIndex } from "../discovery/pattern-index.ts";
-import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
+import { retainedSinceMs } from "../registry/pruner.ts";
 import type { SourceContext } from "../task/context.ts";
 
 interface Applied {
@@ -57,7 +57,7 @@ export class CoveredSince {
   #earliestOf(times: readonly number[]): number | undefined {
     if (times.length === 0) return undefined;
     const earliestMs = times.reduce((a, b) => Math.min(a, b));
-    return Math.max(earliestMs, this.#context.deps.clock.wallMs() - CHECKPOINT_RETENTION_MS);
+    return Math.max(earliestMs, retainedSinceMs(this.#context.deps));
   }
 
   /** The earlier entries whose globs may overlap with this entry's. */

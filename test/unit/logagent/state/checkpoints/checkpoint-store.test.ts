@@ -215,6 +215,15 @@ suite("checkpoints on disk", () => {
       assert.ok(!again.wasApplied("/var/log/other"));
     });
 
+    test("keeps the time of the last pruning across a long stop", async () => {
+      const store = await open();
+      const { prunedAtMs } = store;
+      store.markApplied("/var/log/*.log");
+      await store.close();
+      clock.advance(3 * CHECKPOINT_RETENTION_MS);
+      assert.equal((await open()).prunedAtMs, prunedAtMs);
+    });
+
     test("keeps the hidden paths of an entry across a restart, until it has none", async () => {
       const entry = "/var/log/*/*.log";
       const hidden = new Map([["/var/log/private", { searchedAtMs: 7, folderKey: "12:34" }]]);
