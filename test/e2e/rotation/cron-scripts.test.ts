@@ -1,6 +1,7 @@
 // Rotation scripts as people write them: with their own names for copies, and with clean-ups of files from before the entry.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Origins } from "../../../logagent/inputs/file/rotation/origins.ts";
 import { start } from "./stalled-agent.ts";
 
 /** Lets the kernel's clock advance between the commands. */
@@ -123,3 +124,18 @@ test("a log that gets an earlier date during a stop is shipped from its archive"
   await agent.runWhileStopped(script(backfill, `rm ${rotated(2)}`));
   assert.deepEqual([agent.lines(), agent.losses()], [linesOf("seen", "unseen"), []]);
 });
+
+for (const path of ["*.log", "app.log"])
+  test(`pm2-logrotate finishes its archive and truncates the log during a search, with ${path}`, async (t) => {
+    const agent = await start(t, { entries: [{ path }], before: ": > app.log" });
+    const archive = "app__2027-01-10_10-38-43.log.gz";
+    const { of } = Origins.prototype;
+    const { mock } = t.mock.method(Origins.prototype, "of");
+    mock.mockImplementationOnce(function (this: Origins, question) {
+      agent.exec(script(`tail -c +11 ../whole.gz >> ${archive}`, ": > app.log", write("b")));
+      return of.call(this, question);
+    });
+    const begin = ["gzip < app.log > ../whole.gz", `head -c 10 ../whole.gz > ${archive}`];
+    await agent.run(script(write("a"), ...begin), SEARCH);
+    assert.deepEqual([agent.lines(), agent.losses()], [linesOf("a", "b"), []]);
+  });

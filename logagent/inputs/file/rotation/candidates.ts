@@ -190,14 +190,18 @@ export class CandidateSearch {
         fresh.push({ ...file, origin });
       else this.add({ ...file, logPath, origin, classification: undefined });
     }
+    // `copytruncate` may have truncated the file since the first check, and its copy then looks like a new stream.
+    if (compareKnown().truncated !== undefined) {
+      this.findings.racedPaths.add(logPath);
+      for (const file of fresh.splice(0))
+        this.add({ ...file, logPath, origin: CHANGING, classification: undefined });
+    }
     const classifications = fresh.length === 0 ? [] : this.#classify(fresh, facts, { known, beside });
     for (const [at, file] of fresh.entries()) {
       // The catch-all entry decides on a file that is no rotated one, so this entry doesn't report it as ambiguous.
       const isLeftToCatchAll = classifications[at]?.kind !== "rotated" && this.context.isForeign(file.path);
       this.add({ ...file, logPath, classification: isLeftToCatchAll ? undefined : classifications[at] });
     }
-    // `copytruncate` may have truncated the file since the first check.
-    if (compareKnown().truncated !== undefined) this.findings.racedPaths.add(logPath);
     this.#checkRace(facts, unknown);
   }
 
