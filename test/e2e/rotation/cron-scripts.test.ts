@@ -139,3 +139,24 @@ for (const path of ["*.log", "app.log"])
     await agent.run(script(write("a"), ...begin), SEARCH);
     assert.deepEqual([agent.lines(), agent.losses()], [linesOf("a", "b"), []]);
   });
+
+for (const [kept, losses] of [
+  [2, []],
+  [1, ["app.log.rotate.2 unknown: gone before it was opened"]],
+] as const)
+  test(`concurrent-log-handler compresses under a temporary name three times in a stall, and keeps ${kept}`, async (t) => {
+    const agent = await start(t, { entries: [{ path: "app.log*" }], before: write("0") });
+    const rotate = (run: number) =>
+      script(
+        `mv app.log app.log.rotate.${run}; gzip < app.log.rotate.${run} > app.log.rotate.${run}.gz; rm app.log.rotate.${run}`,
+        kept > 1 && run > 1 ? "mv app.log.1.gz app.log.2.gz" : ":",
+        `mv app.log.rotate.${run}.gz app.log.1.gz`,
+        write(`${run}`),
+      );
+    await agent.run(script(rotate(1), rotate(2), rotate(3)), SEARCH);
+    assert.deepEqual(agent.lines(), kept > 1 ? linesOf("0", "1", "2", "3") : linesOf("0", "2", "3"));
+    assert.deepEqual(
+      agent.losses().filter((one) => one.includes("rotate")),
+      losses,
+    );
+  });

@@ -60,7 +60,7 @@ export interface TrackedFile {
   /** It was created before its directory had a watch. So may its archive have been, without an event. */
   wasListed?: boolean;
   hasArchive: boolean;
-  /** The archive that was created under its name plus an extension, while that is still at this path. */
+  /** The present path of the archive that was created under its name plus an extension. */
   ownArchive?: string | undefined;
   /** Set if its directory has left the path: when that directory got its watch, in milliseconds since the Unix epoch. */
   folderWatchedAtMs?: number | undefined;
@@ -107,8 +107,10 @@ export class NameLog {
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
   #lastCreated: string | undefined;
-  /** The first half of the last rename. */
-  #lastMovedFrom: { readonly cookie: number; readonly path: string } | undefined;
+  /** The first half of the last rename. `archiveOf` is the file whose own archive it has moved. */
+  #lastMovedFrom:
+    | { readonly cookie: number; readonly path: string; readonly archiveOf: TrackedFile | undefined }
+    | undefined;
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
   #completeSinceMs = new Map<string, number>();
 
@@ -248,7 +250,7 @@ export class NameLog {
     const compressed = this.#byOwnArchive.get(path);
     this.#byOwnArchive.delete(path);
     if (compressed !== undefined) compressed.ownArchive = undefined;
-    if (change === "moved-from") this.#beginRename(path, { cookie, isFolder });
+    if (change === "moved-from") this.#beginRename(path, { cookie, isFolder }, compressed);
     else if (change === "moved-to") this.#endRename(path, { cookie, isFolder });
     else if (change !== undefined && !isFolder) {
       this.#delete(path);
@@ -277,7 +279,11 @@ export class NameLog {
     this.#lastCreated = path;
   }
 
-  #beginRename(from: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
+  #beginRename(
+    from: string,
+    { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>,
+    archiveOf: TrackedFile | undefined,
+  ): void {
     const files = isFolder
       ? [...this.#byPath.values().filter(({ path }) => path.startsWith(`${from}/`))]
       : [this.#byPath.get(from) ?? this.#track(from, "earlier") ?? []].flat();
@@ -294,14 +300,15 @@ export class NameLog {
       file.lastEvent = this.events;
     }
     if (isTemporaryName(from)) this.#atomicWrite = cookie;
-    this.#lastMovedFrom = { cookie, path: from };
+    this.#lastMovedFrom = { cookie, path: from, archiveOf };
   }
 
   #endRename(to: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
     const { from = "", files = [] } = this.#renames.get(cookie) ?? {};
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
-    const source = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom.path : undefined;
+    const { path: source, archiveOf } = this.#lastMovedFrom?.cookie === cookie ? this.#lastMovedFrom : {};
+    if (archiveOf !== undefined) this.#setOwnArchive(archiveOf, to);
     if (isFolder && source !== undefined) this.#renamedFolders.push({ from: source, to, event: this.events });
     if (this.#renamedFolders.length > RENAMED_FOLDERS_MAX) this.#renamedFolders.shift();
     // An atomic write replaces a file with its next version. But Podman rotates a log by renaming an empty file onto it.
@@ -371,9 +378,13 @@ export class NameLog {
     if (original === undefined) return;
     original.hasArchive = true;
     this.#byArchiveSource.set(uncompressedPath(archive), original);
-    if (arrival !== "created" || uncompressedPath(archive) !== original.path) return;
-    original.ownArchive = archive;
-    this.#byOwnArchive.set(archive, original);
+    if (arrival === "created" && uncompressedPath(archive) === original.path)
+      this.#setOwnArchive(original, archive);
+  }
+
+  #setOwnArchive(file: TrackedFile, archive: string): void {
+    file.ownArchive = archive;
+    this.#byOwnArchive.set(archive, file);
   }
 
   /** If `app.log.1` is deleted after `app.log.1.gz` has appeared, that archive is not of `app.log`. */
