@@ -266,7 +266,7 @@ export function openSupervisor(
   startPruning({
     checkpoints,
     folders: scans.folders,
-    isWatched: (one) => registry.lateWrites.rotated.isWatching(one),
+    isInUse: (one) => registry.isInUse(one),
     isRestNotOwed,
     clock,
     logger,

@@ -155,8 +155,8 @@ export class SourceFixture implements AsyncDisposable {
       loadWriterCheck: this.#options.loadWriterCheck,
     });
     this.registry.buffer.copies.load();
-    const { rotated } = this.registry.lateWrites;
-    startPruning({ ...this, folders: this.scans.folders, isWatched: (one) => rotated.isWatching(one) });
+    const { registry } = this;
+    startPruning({ ...this, folders: this.scans.folders, isInUse: (one) => registry.isInUse(one) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -12,6 +12,7 @@ import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { BufferFolder, fitsIn } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
+import type { PathOwners } from "../discovery/owners.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
 import { UnshippedEnds } from "./unshipped-ends.ts";
 
@@ -28,6 +29,7 @@ export interface DiskBufferOptions {
   readonly bytesMax: number;
   readonly checkpoints: CheckpointStore;
   readonly folders: Folders;
+  readonly owners: Pick<PathOwners, "known">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -249,6 +251,11 @@ export class DiskBuffer {
     }
   }
 
+  /** Whether a stream has a copy that an entry of the config is to ship. It doesn't expire, even if the clock jumps by days. */
+  isOwed(checkpoint: Checkpoint): boolean {
+    return this.copies.endOf(checkpoint) > 0 && this.#options.owners.known(checkpoint.entry) !== undefined;
+  }
+
   /**
    * A copy that no entry reads is kept as long as a checkpoint is. So is one without a checkpoint: the checkpoints may be
    * lost, and the positions in Kafka may restore it.
@@ -262,8 +269,9 @@ export class DiskBuffer {
       const checkpoint = checkpoints.everNamed(id);
       if (checkpoint !== undefined) this.#unknown.delete(id);
       const unusedMs = clock.wallMs() - (checkpoint?.seenAtMs ?? changedAtMs);
+      const isOwed = checkpoint !== undefined && this.isOwed(checkpoint);
       if (checkpoint === undefined ? !this.#unknown.has(id) : isShipped(checkpoint, size)) finished.push(id);
-      else if (mayExpire && unusedMs > CHECKPOINT_RETENTION_MS) {
+      else if (mayExpire && !isOwed && unusedMs > CHECKPOINT_RETENTION_MS) {
         logger.error(
           { file: id, path: checkpoint?.path, diskBytes },
           "removing unshipped lines from the disk buffer, because no entry has read them for a day",

@@ -18,8 +18,8 @@ export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 interface PrunerDeps {
   readonly checkpoints: CheckpointStore;
   readonly folders: Folders;
-  /** Whether a write to a deleted file may yet need this checkpoint for its loss record. */
-  readonly isWatched?: (checkpoint: Checkpoint) => boolean;
+  /** Such a checkpoint is kept, however long its file has been gone. */
+  readonly isInUse?: (checkpoint: Checkpoint) => boolean;
   /** Whether a file's unread bytes came after the last read of a removed entry. They are not owed, so they are not lost. */
   readonly isRestNotOwed?: ((checkpoint: Checkpoint) => boolean) | undefined;
   readonly clock: Clock;
@@ -35,10 +35,10 @@ export function retainedSinceMs({ checkpoints, clock }: Pick<PrunerDeps, "checkp
 export function startPruning(deps: PrunerDeps): void {
   const { checkpoints, clock, logger } = deps;
   const startedAtMs = clock.wallMs();
-  let prunedAtMs = clock.monotonicMs();
+  let lastPassMs = clock.monotonicMs();
   checkpoints.beforeWrite.push(async () => {
-    if (clock.monotonicMs() - prunedAtMs < PRUNE_INTERVAL_MS) return;
-    prunedAtMs = clock.monotonicMs();
+    if (clock.monotonicMs() - lastPassMs < PRUNE_INTERVAL_MS) return;
+    lastPassMs = clock.monotonicMs();
     const retentionMs = (path: string) =>
       isInPersistentVolume(path) ? VOLUME_RETENTION_MS : CHECKPOINT_RETENTION_MS;
     const nowMs = clock.wallMs();
@@ -47,14 +47,13 @@ export function startPruning(deps: PrunerDeps): void {
       seenAtMs < nowMs - retentionMs(path) && (mayHaveWriter !== true || seenAtMs < startedAtMs);
     const locate = streamLocator(deps.folders);
     const gone: Checkpoint[] = [];
-    for (const checkpoint of [...checkpoints.all()].filter(
-      (one) => isStale(one) && deps.isWatched?.(one) !== true,
-    ))
+    const mayExpire = (one: Checkpoint) => isStale(one) && deps.isInUse?.(one) !== true;
+    for (const checkpoint of [...checkpoints.all()].filter(mayExpire))
       if ((await locate(checkpoint)).kind === "gone" && !isInEmptyContainerFolder(checkpoint.path))
         gone.push(checkpoint);
     checkpoints.prunedAtMs = nowMs;
     // Some may have been seen again while the directories were listed.
-    for (const checkpoint of gone.filter(isStale)) {
+    for (const checkpoint of gone.filter(mayExpire)) {
       commitWithoutTask(deps, checkpoint, {
         kind: deps.isRestNotOwed?.(checkpoint) ? "forgotten" : "expired",
       });

@@ -169,6 +169,16 @@ export class FileRegistry {
     return unlessSystemError(() => fstatSync(open.fd).nlink) === 0;
   }
 
+  /** Whether the stream may still be shipped, or get a loss record for a late write, although its file may be gone. */
+  isInUse(checkpoint: Checkpoint): boolean {
+    return (
+      this.#inFlight.has(checkpoint.id) ||
+      this.fileOf(checkpoint)?.checkpoint === checkpoint ||
+      this.buffer.isOwed(checkpoint) ||
+      this.lateWrites.rotated.isWatching(checkpoint)
+    );
+  }
+
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {
     const open = this.#files.get(keyOf(identity));
     return (

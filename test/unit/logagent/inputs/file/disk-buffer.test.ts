@@ -557,6 +557,7 @@ suite("the disk buffer", () => {
     await host.deleteUnshipped(300);
     await host.stop();
     closeSync(fd);
+    host.fixture.owners.setOrder([]);
     host.fixture.clock.advance(1_000);
     await host.fixture.openCheckpoints();
     await host.fixture.registry.buffer.pass();
@@ -565,6 +566,19 @@ suite("the disk buffer", () => {
     await host.fixture.registry.buffer.pass();
     assert.deepEqual(host.copies, []);
     assert.deepEqual(host.losses[0], [200 * LINE_BYTES, 500 * LINE_BYTES, "gone while nobody held it"]);
+  });
+
+  test("keeps the copy of a running entry when the host wakes up days later", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    await host.fixture.registry.buffer.pass();
+    host.fixture.clock.advance(3 * CHECKPOINT_RETENTION_MS);
+    await host.fixture.registry.buffer.pass();
+    await host.fixture.checkpoints.persisted();
+    assert.equal(host.copies.length, 1);
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
   });
 
   test("keeps the lines of a removed entry until it is added again", async () => {
