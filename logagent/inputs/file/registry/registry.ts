@@ -8,7 +8,7 @@ import { newAccount } from "../../../state/checkpoints/account.ts";
 import {
   type Checkpoint,
   type FileIdentity,
-  isDetached,
+  isDetached, isDone,
   keyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
@@ -171,7 +171,13 @@ export class FileRegistry {
 
   /** Whether the stream may still be shipped, or get a loss record for a late write, although its file may be gone. */
   isInUse(checkpoint: Checkpoint): boolean {
+    // Its task decides whether the rest is lost. It may be in an archive that is unreadable for days.
+    const awaitsTask =
+      !isDone(checkpoint) &&
+      checkpoint.presence !== "missing" &&
+      this.#options.owners.known(checkpoint.entry) !== undefined;
     return (
+      awaitsTask ||
       this.#inFlight.has(checkpoint.id) ||
       this.fileOf(checkpoint)?.checkpoint === checkpoint ||
       this.buffer.isOwed(checkpoint) ||
