@@ -436,8 +436,13 @@ class Walk {
     this.firstLink ??= path;
     // `descend` reports the refusal.
     if (this.#mounts.refusalBehind(path) !== undefined) return true;
-    // A symlink loop or an inaccessible directory matches nothing.
-    return unlessSystemError(() => statSync(path, { throwIfNoEntry: false }))?.isDirectory() ?? false;
+    try {
+      return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      // A symlink loop matches nothing. An inaccessible target may have logs, and listing it reports the problem.
+      return errorCode(error) === "EACCES";
+    }
   }
 }
 

@@ -74,6 +74,11 @@ export class MountTable {
     this.#read = options.read ?? readMountInfo;
   }
 
+  /** Makes the next lookup read the kernel's list again. */
+  expire(): void {
+    this.#readAtMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Checks the path of an open file, as the kernel gives it. */
   refusal(path: string): MountRefusal | undefined {
     return this.#refusalOf(this.mountOf(path));

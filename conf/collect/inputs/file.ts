@@ -196,7 +196,7 @@ export const entrySchema = z
       .max(10 * YEAR_SECONDS)
       .optional()
       .describe(
-        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again. A partly shipped file is never skipped, nor is one that was written while the agent was restarting or could not read its directory.",
+        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again. A partly shipped file is never skipped, nor is one that was written while the agent was restarting or could not read its directory. After `--once` or a final stop, the next run applies the limit anew.",
       ),
     rateLimit: commonFields.rateLimit,
     ...recordFields,

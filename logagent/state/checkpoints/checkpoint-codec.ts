@@ -35,8 +35,10 @@ export interface CheckpointContent {
 export interface HiddenPath {
   /** Its last complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: number;
-  /** The inode and creation time of a directory that denies access. */
-  readonly folderKey?: string;
+  /** What the entry selected at that time. */
+  readonly patterns: { readonly path: string; readonly excludePaths?: string[] };
+  /** Of a directory that denies access: its inode and creation time, and the mount point of its file system. */
+  readonly folder?: { readonly key: string; readonly mount: string };
 }
 
 type StoredHiddenPaths = Readonly<Record<string, Readonly<Record<string, HiddenPath>>>>;

@@ -71,7 +71,6 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
   readonly #unshippedArchives: Set<string>;
-  /** By entry `path`. */
   readonly #hiddenPaths = new Map<string, ReadonlyMap<string, HiddenPath>>();
   readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
@@ -95,7 +94,10 @@ export class CheckpointStore implements AsyncDisposable {
     });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
-    this.prunedAtMs = content.prunedAtMs ?? options.clock.wallMs();
+    // A run of `--once` ends before its first pruning, but its searches have covered the time before it.
+    this.prunedAtMs = content.entries
+      .values()
+      .reduce((a, b) => Math.max(a, b), content.prunedAtMs ?? options.clock.wallMs());
     this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
     for (const [entry, paths] of Object.entries(content.hiddenPaths ?? {}))
@@ -334,8 +336,9 @@ export class CheckpointStore implements AsyncDisposable {
     this.#writer.touch();
   }
 
-  hiddenPathsOf(entryPath: string): ReadonlyMap<string, HiddenPath> {
-    return this.#hiddenPaths.get(entryPath) ?? new Map();
+  /** By entry `path`, and then by the hidden path. */
+  get hiddenPaths(): ReadonlyMap<string, ReadonlyMap<string, HiddenPath>> {
+    return this.#hiddenPaths;
   }
 
   setHiddenPaths(entryPath: string, paths: ReadonlyMap<string, HiddenPath>): void {

@@ -226,6 +226,20 @@ suite("Log4j rotates a log into a new month's directory, and after a scan has li
       });
 });
 
+test("an earlier archive doesn't stand for a log that is deleted after a scan has listed it", async (t) => {
+  const agent = await start(t, { entries: [{ path: "**/*.log" }] });
+  const { listed } = NameEvidence.prototype;
+  const { mock } = t.mock.method(NameEvidence.prototype, "listed");
+  mock.mockImplementationOnce(function (this: NameEvidence, paths) {
+    listed.call(this, paths);
+    agent.exec("rm d/job.log");
+  });
+  await agent.run("sleep 0.03; mkdir d; echo 1 > d/job.log; gzip d/job.log; sleep 0.03; echo 2 > d/job.log", {
+    polls: 20,
+  });
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["1"], ["d/job.log"]]);
+});
+
 test("a shipped log that is moved into a new directory and deleted there is no loss", async (t) => {
   const agent = await start(t, { entries: [{ path: "**/*.log" }], before: "echo 1 > a.log" });
   await agent.run("sleep 0.03; mkdir old; mv a.log old/", { polls: 3 });

@@ -80,7 +80,7 @@ inNamespace(
         await agent.runWhileStopped(script());
         assert.deepEqual([agent.lines(), agent.losses()], [["0", "2", "1"], []]);
         const { checkpoints } = agent.tasks[0]!.source.streams.context.deps;
-        assert.equal(checkpoints.hiddenPathsOf(agent.tasks[0]!.entry.path).size, 0);
+        assert.equal(checkpoints.hiddenPaths.size, 0);
       });
 
     test("a rotated log is shipped if its directory was unreadable for days", async (t) => {
@@ -129,6 +129,7 @@ inNamespace(
     ] as const)
       for (const [how, command] of Object.entries({
         deleted: "chmod 755 logs; rm -r logs",
+        "replaced by a file": "chmod 755 logs; rm -r logs; touch logs",
         replaced: "chmod 755 logs; rm -r logs; sleep 0.05; mkdir logs",
       }))
         for (const run of ["run", "runWhileStopped"] as const)
@@ -157,6 +158,90 @@ inNamespace(
         agent.exec("rmdir logs");
       });
       assert.deepEqual([agent.lines(), agent.losses()], [["0"], []]);
+    });
+
+    test("an edited glob ships what was rotated in the unreadable directory, but only of the logs that it had before", async (t) => {
+      const entry = { path: "logs/*.log" };
+      const agent = await start(t, { ...busy, entries: [entry] });
+      const other = [
+        "echo old > logs/x.txt",
+        "mv logs/x.txt logs/x.txt.1",
+        "echo old > logs/y.txt",
+        "gzip logs/y.txt",
+      ];
+      await agent.run(whileLocked(...rotate, ...other), SEARCH);
+      await agent.runWhileStopped(script());
+      await agent.runWhileStopped(() => Object.assign(entry, { path: "logs/*.{log,txt}" }));
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["a", "b"], []]);
+    });
+
+    test("a file that was rotated while it was both excluded and unreadable stays behind", async (t) => {
+      const entry = { path: "*/*.log", excludePaths: ["/**/app.log*"] };
+      const agent = await start(t, { ...busy, entries: [entry] });
+      await agent.run(whileLocked(...rotate), SEARCH);
+      await agent.runWhileStopped(() => Object.assign(entry, { excludePaths: [] }));
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "b"], []]);
+    });
+
+    test("an unreadable directory keeps its time when its parent is renamed", async (t) => {
+      const agent = await start(t, {
+        entries: [{ path: "**/*.log" }],
+        before: "mkdir -p a/logs; chmod 0 a/logs",
+      });
+      await agent.run(`cd a; ${whileLocked("echo 1 > logs/job.log", "gzip logs/job.log")}`, SEARCH);
+      await agent.run("mv a b", SEARCH);
+      await agent.run("chmod 755 b/logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+    });
+
+    test("a volume that is mounted over an unreadable mount point is no loss", async (t) => {
+      const agent = await start(t, busy);
+      await agent.run("mount -t tmpfs none logs; echo 1 > logs/a.log", SEARCH);
+      agent.exec("umount -l logs; rmdir logs");
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
+    });
+
+    test("an unreadable directory on a volume that is mounted late keeps its time, and is no loss", async (t) => {
+      const before = "mkdir -p vol real/logs; chmod 0 real/logs; mount --bind real vol";
+      const agent = await start(t, { entries: [{ path: "vol/*/*.log" }], before });
+      await agent.run(`cd real; ${whileLocked("echo 1 > logs/job.log", "gzip logs/job.log")}`, SEARCH);
+      await agent.runWhileStopped("umount -l vol");
+      await agent.run("mount --bind real vol; chmod 755 vol/logs", SEARCH);
+      agent.exec("umount -l vol");
+      assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+    });
+
+    for (const [seconds, lost] of [
+      [2, []],
+      [120, ["private/**/*.log"]],
+    ] as const)
+      test(`a private directory that only ** matches is deleted after ${seconds} s`, async (t) => {
+        const agent = await start(t, { entries: [{ path: "**/*.log" }] });
+        await agent.run("mkdir -m 0 private", { polls: 2 });
+        t.mock.method(agent.clock, "wallMs", () => Date.now() + seconds * 1_000);
+        await agent.run("rmdir private", SEARCH);
+        assert.deepEqual(agent.lostPaths(), lost);
+      });
+
+    test("a directory link into an unreadable directory is a problem, and its logs arrive after the fix", async (t) => {
+      const before = "mkdir -p links logs/d; ln -s ../logs/d links/d; chmod 0 logs";
+      const agent = await start(t, { entries: [{ path: "links/*/*.log" }], before });
+      await agent.run(whileLocked("echo 1 > logs/d/job.log", "gzip logs/d/job.log"), SEARCH);
+      const problems = agent.tasks[0]!.source.streams.context.problems.list().map(({ code }) => code);
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([problems, agent.lines(), agent.losses()], [["folder-permission-denied"], ["1"], []]);
+    });
+
+    test("an unreadable log is no loss if its archive becomes readable days later", async (t) => {
+      const agent = await start(t, { before: "echo a > app.log; chmod 0 app.log" });
+      const compress = ["mv app.log app.log.1", "echo b > app.log", "chmod 600 app.log.1", "gzip app.log.1"];
+      await agent.run(script(...compress, "chmod 0 app.log.1.gz"), SEARCH);
+      t.mock.method(agent.clock, "wallMs", () => Date.now() + 3 * 86_400_000);
+      await agent.prune();
+      await agent.run("chmod 600 app.log.1.gz", SEARCH);
+      assert.deepEqual([agent.lines().sort(), agent.losses()], [["a", "b"], []]);
     });
 
     test("an unreadable log that is compressed is no loss once its archive is readable", async (t) => {

@@ -57,7 +57,7 @@ export interface TrackedFile {
   readonly renamedFrom: string;
   /** The path that was created just before this file, which may be a hard link to it. */
   possibleTarget?: string | undefined;
-  /** It was created before its directory had a watch. So may its archive have been, without an event. */
+  /** A scan has found it in a directory that had no watch yet, so no event may have shown its archive. */
   wasListed?: boolean;
   hasArchive: boolean;
   /** The present path of the archive that was created under its name plus an extension. */
@@ -201,10 +201,10 @@ export class NameLog {
       this.events += 1;
       const file = this.#track(path, "created");
       if (file === undefined) continue;
+      file.wasListed = true;
       const state = whereIs(path);
       if (state === "moved") this.loseTrack(file);
       if (state === "deleted") this.#delete(path);
-      else file.wasListed = true;
     }
   }
 
@@ -404,13 +404,9 @@ export class NameLog {
     // An editor keeps the old version under this name until it has written the new one.
     if (path === `${file.logPath}~`) this.remove(file);
     else if (file.state === "unsure") file.state = "moved";
-    else file.state = mayHaveArchive(file) ? "archived" : "deleted";
+    // A rotated file may be compressed into a directory that is not watched.
+    else file.state = file.hasArchive || path !== file.logPath ? "archived" : "deleted";
   }
-}
-
-/** A rotated file may be compressed into a directory that is not watched. */
-function mayHaveArchive({ hasArchive, wasListed = false, path, logPath }: TrackedFile): boolean {
-  return hasArchive || wasListed || path !== logPath;
 }
 
 export function isTemporaryName(path: string): boolean {

@@ -10,7 +10,7 @@ const ENTERED_WITHIN_MS = 500;
 
 export interface MissedFolder {
   readonly path: string;
-  /** The agent was busy, or it would have entered the directory in time. */
+  /** It was there for longer than a lock or a scratch directory is, but the agent was too busy to enter it, or not permitted to. */
   readonly wasOverdue: boolean;
 }
 

@@ -26,7 +26,7 @@ interface PrunerDeps {
   readonly logger: Logger;
 }
 
-/** Every file that was seen since this time still has its checkpoint, however long the agent was stopped. In milliseconds since the Unix epoch. */
+/** No checkpoint has expired for a file that was seen since this time, however long the agent was stopped. In milliseconds since the Unix epoch. */
 export function retainedSinceMs({ checkpoints, clock }: Pick<PrunerDeps, "checkpoints" | "clock">): number {
   return Math.min(checkpoints.prunedAtMs, clock.wallMs()) - CHECKPOINT_RETENTION_MS;
 }

@@ -137,7 +137,9 @@ export class CandidateSearch {
     // `searchedAtMs` has a margin for the kernel's coarse clock, which the agent's own times don't need.
     const searchedAtMs = options.searchedAtMs(path) + KERNEL_TICK_MS;
     const wasClockSetBack = searchedAtMs > context.deps.clock.wallMs();
-    return !options.isFirstAt(path) && !wasClockSetBack && this.names().accountsForAllAt(path, searchedAtMs);
+    return (
+      !options.wasUnobserved(path) && !wasClockSetBack && this.names().accountsForAllAt(path, searchedAtMs)
+    );
   }
 
   /** Finds and classifies the files that are named like rotated files of a path. */
@@ -183,7 +185,7 @@ export class CandidateSearch {
       if (origin.kind === "copy") known.push(file);
       const isUnseen = mayBeNew && origin.kind === "new" && origin.emptyOrphan === undefined;
       // During a stop, a job may have given its log an earlier date.
-      if (isUnseen && !this.options.isFirstAt(logPath) && isOlderArchive(file)) {
+      if (isUnseen && !this.options.isFirst && isOlderArchive(file)) {
         this.#explained.add(fileKeyOf(file.stats));
         this.add({ ...file, logPath, origin, classification: OLDER });
       } else if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
@@ -235,13 +237,13 @@ export class CandidateSearch {
   }
 
   /** Whether a file was created since the last search of its log's path. */
-  isNew(path: string, file: NamedFile): boolean {
+  isNewSinceSearch(path: string, file: NamedFile): boolean {
     return isCreatedSince(file, this.options.searchedAtMs(path), this.context.deps.clock.wallMs());
   }
 
-  /** Like `isNew`, and also since an entry has covered the path. */
+  /** Like `isNewSinceSearch`, and also since an entry has covered the path. */
   isNewAt(path: string, file: NamedFile): boolean {
-    if (!this.isNew(path, file)) return false;
+    if (!this.isNewSinceSearch(path, file)) return false;
     const sinceMs = this.options.coveredSinceMs?.(path);
     return (
       sinceMs === undefined ||

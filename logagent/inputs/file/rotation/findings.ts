@@ -74,10 +74,12 @@ export interface SearchOptions {
   readonly blindWindowOf: BlindWindowRule;
   /** When a file or a directory was last covered by a complete search, in milliseconds since the Unix epoch. */
   readonly searchedAtMs: (path: string) => number;
-  /** Set if a new entry continues the last search of an earlier one, which may not have covered each of its paths. */
+  /** Set if this continues a search under other patterns, such as an earlier entry's, which may not have covered each path. */
   readonly coveredSinceMs?: ((path: string) => number) | undefined;
-  /** Whether nothing has watched the path since that search, as when it was by an earlier task. */
-  readonly isFirstAt: (path: string) => boolean;
+  /** The last search was by an earlier task. */
+  readonly isFirst: boolean;
+  /** Whether nothing has watched the path since its last search: this is the first one, or the path was hidden. */
+  readonly wasUnobserved: (path: string) => boolean;
   /** The paths that changed during the last search, or during the rest of its scan. */
   readonly postponedPaths: ReadonlySet<string>;
   /** The paths that changed during the last search itself, which therefore did not check them for missed files. */

@@ -248,7 +248,7 @@ export class MissedFiles {
     if (suspects.length === 0) return true;
     // No event shows the targets of a symlink.
     if (history.target !== undefined || suspects.some((file) => isNamedAlike(file, history))) return false;
-    const vacated = this.#search.options.isFirstAt(history.path)
+    const vacated = this.#search.options.wasUnobserved(history.path)
       ? this.#reportedByLastTask(suspects)
       : this.#vacatedPaths();
     const moved = vacated.filter(
@@ -360,7 +360,7 @@ export class MissedFiles {
     const head = active && headBeforeWindow(active);
     const { foundAtMs = 0, followsTruncation } = active?.checkpoint ?? {};
     const precedesStream =
-      !this.#search.options.isFirstAt(history.path) && copiedAtMs(file.stats) <= foundAtMs;
+      !this.#search.options.wasUnobserved(history.path) && copiedAtMs(file.stats) <= foundAtMs;
     // A poll has seen the truncation after this copy, and has reported a loss unless inotify ruled that out.
     if (precedesStream && followsTruncation === true) return false;
     const hasCopyName =
@@ -412,7 +412,7 @@ export class MissedFiles {
     // Programs save their state by renaming too, and a running agent has seen whether the path stayed empty.
     const reopenedByMs = lastLeftByMs + REOPEN_MS;
     const wasSeenEmpty = last.leftAtMs !== undefined && last.seenAtMs >= reopenedByMs;
-    const isUnwatched = options.isFirstAt(history.path) && !isDone(last) && !wasSeenEmpty;
+    const isUnwatched = options.wasUnobserved(history.path) && !isDone(last) && !wasSeenEmpty;
     if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
   }

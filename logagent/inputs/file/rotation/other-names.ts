@@ -227,7 +227,7 @@ export class LearnedNames {
     const all = (await Promise.all(folders.map((folder) => view.withTemplate(folder, template))))
       .flat()
       .flatMap((one) => (this.#search.isKnown(one) ? [] : (view.stat(one) ?? [])))
-      .filter((file) => this.#search.isNew(logPath, file))
+      .filter((file) => this.#search.isNewSinceSearch(logPath, file))
       .sort(byAge);
     const bySuffix = Map.groupBy(all, ({ path }) => changingPartOf(path).suffix);
     return { all, bySuffix, triedFor: new Set() };

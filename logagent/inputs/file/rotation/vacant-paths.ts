@@ -44,7 +44,7 @@ export async function findVacantPaths(
   const slice = new TimeSlice(context.deps.clock);
   // A log that was skipped for its age has no checkpoint either, and may have been written during the stop.
   const mayBeIgnored = (path: string) =>
-    context.entry.ignoreOlderThanSeconds !== undefined && options.isFirstAt(path);
+    context.entry.ignoreOlderThanSeconds !== undefined && options.wasUnobserved(path);
   const isNew = ({ path, identity: { birthtimeNs } }: NameMatch) =>
     mayBeIgnored(path) || birthtimeNs === 0n || msOf(birthtimeNs) >= searchedAtMs(path);
   // A file that the glob matches is shipped under its own name.

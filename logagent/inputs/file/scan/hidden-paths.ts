@@ -2,13 +2,23 @@
 // hidden path keeps the time of its last search, across restarts, and the first search that reaches it again starts from there.
 
 import { lstatSync } from "node:fs";
-import { dirname } from "node:path";
-import { unlessSystemError } from "../../../../base/errors.ts";
+import { basename, dirname } from "node:path";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
+import { matchesAny } from "../../../../base/patterns/glob.ts";
+import { excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
+import { mayOverlap } from "../../../../conf/fleet/replay.ts";
 import { mayExist, statOf } from "../../../files/stat.ts";
 import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { HiddenPath } from "../../../state/checkpoints/checkpoint-codec.ts";
+import type { MissedFolder } from "../discovery/new-folders.ts";
 import type { SourceContext } from "../task/context.ts";
+
+/** Programs delete their private scratch directories sooner. */
+const SCRATCH_FOLDER_MAX_MS = 60_000;
+
+type ByPath = ReadonlyMap<string, HiddenPath>;
 
 interface ScanFacts {
   /** The problems that may have hidden files from a full scan. */
@@ -22,7 +32,9 @@ interface ScanFacts {
 export class HiddenPaths {
   readonly #context: SourceContext;
   /** The paths that are no longer hidden, and wait for a complete search. */
-  #revealed: ReadonlyMap<string, HiddenPath> = new Map();
+  #revealed: ByPath = new Map();
+  /** The last scan has reached a limit, which may hide any path. */
+  isAtLimit = false;
 
   constructor(context: SourceContext) {
     this.#context = context;
@@ -32,93 +44,139 @@ export class HiddenPaths {
     return this.#revealed.size > 0;
   }
 
-  /** When a path was last searched, if it has been hidden since and can be searched now. */
-  searchedAtMs(path: string): number | undefined {
-    return earliestSearchMs(path, this.#revealed);
+  /** When a file or directory was last searched, if it has been hidden since and can be searched now. */
+  revealedSinceMs(path: string): number | undefined {
+    return earliestAbove(path, this.#revealed)?.searchedAtMs;
+  }
+
+  /** Like `revealedSinceMs`, but only for a log that was selected when it was hidden. */
+  owedSinceMs(log: string): number | undefined {
+    const hidden = earliestAbove(log, this.#revealed);
+    if (hidden === undefined || excludedPaths(hidden.patterns)?.has(log) === true) return undefined;
+    const globs = this.#context.deps.owners.globsOf(hidden.patterns.path);
+    return matchesAny(globs, log) ? hidden.searchedAtMs : undefined;
   }
 
   /** Returns the directories that were deleted or replaced while they were unreadable. Nothing shows whether they had logs. */
-  update({ problems, folders, searchedAtMs }: ScanFacts): readonly string[] {
-    const stored = new Map(this.#stored);
+  update({ problems, folders, searchedAtMs }: ScanFacts): readonly MissedFolder[] {
+    const stored = new Map([...this.#inherited(), ...this.#stored]);
     const deleted = this.#followFolders(stored, folders);
+    const { path: glob, excludePaths } = this.#context.patterns;
+    const own = { searchedAtMs, patterns: { path: glob, ...(excludePaths && { excludePaths }) } };
     const hidden = new Set<string>();
-    for (const { path, folderKey } of problems.map(hiddenBy)) {
-      hidden.add(path);
-      const before = stored.get(path);
-      const isStored = before !== undefined && (before.folderKey !== undefined || folderKey === undefined);
-      if (isStored) continue;
-      stored.set(path, {
-        searchedAtMs: earliestSearchMs(path, stored) ?? searchedAtMs,
-        ...(folderKey !== undefined && { folderKey }),
-      });
-    }
     const isHidden = (path: string) => withAncestors(path).some((one) => hidden.has(one));
-    this.#revealed = new Map(stored.entries().filter(([path]) => !isHidden(path)));
+    this.isAtLimit = false;
+    for (const { code, params } of problems) {
+      const named = "path" in params ? params.path : undefined;
+      if (named === undefined) this.isAtLimit = true;
+      if (named === undefined || isHidden(named)) continue;
+      const isDenied = code === "folder-permission-denied" || code === "file-permission-denied";
+      // Permission is denied for any name below such a directory, even one that doesn't exist.
+      const path = isDenied ? (withAncestors(named).find(isReachable) ?? named) : named;
+      hidden.add(path);
+      if (stored.get(path)?.folder !== undefined) continue;
+      const { searchedAtMs, patterns } = earliestAbove(path, stored) ?? own;
+      const folder = isDenied ? this.#folderAt(path) : undefined;
+      if (folder !== undefined) stored.set(path, { searchedAtMs, patterns, folder });
+      else stored.getOrInsert(path, { searchedAtMs, patterns });
+    }
+    const isRevealed = ([path, one]: readonly [string, HiddenPath]) =>
+      !isHidden(path) && (this.#isOnItsMount(path, one) || mayExist(path));
+    this.#revealed = new Map(stored.entries().filter(isRevealed));
     this.#store(stored);
     return deleted;
   }
 
   /** Call this after a complete search. */
-  searched(): void {
+  forgetRevealed(): void {
     if (!this.needsSearch) return;
     this.#store(new Map(this.#stored.entries().filter(([path]) => !this.#revealed.has(path))));
     this.#revealed = new Map();
   }
 
-  /** A directory that was renamed beside its old name keeps its time. Returns those that are gone. */
-  #followFolders(stored: Map<string, HiddenPath>, folders: readonly string[]): readonly string[] {
-    const { mounts } = this.#context.deps.scans;
-    const hasLeft = (path: string, { folderKey }: HiddenPath) =>
-      folderKey !== undefined &&
-      mounts.refusalBehind(path) === undefined &&
-      (!mayExist(path) || (folderKeyAt(path) ?? folderKey) !== folderKey);
-    const left = [...stored].filter(([path, hidden]) => hasLeft(path, hidden));
-    const parents = new Set(left.map(([path]) => dirname(path)));
-    const siblings = left.length === 0 ? [] : folders.filter((folder) => parents.has(dirname(folder)));
-    const byKey = new Map(siblings.map((folder) => [folderKeyAt(folder), folder]));
-    for (const [path, { searchedAtMs }] of left) stored.set(path, { searchedAtMs });
-    const deleted: string[] = [];
+  /** An entry whose `path` was edited continues from the times of the one that it replaces. */
+  #inherited(): readonly (readonly [string, HiddenPath])[] {
+    const { entry, deps } = this.#context;
+    if (entry.from === "end" || deps.checkpoints.wasApplied(entry.path)) return [];
+    const isReplaced = (other: string) =>
+      deps.owners.known(other) === undefined &&
+      (mayOverlap(other, entry.path) || mayOverlap(entry.path, other));
+    return [...deps.checkpoints.hiddenPaths].flatMap(([other, paths]) =>
+      isReplaced(other) ? [...paths] : [],
+    );
+  }
+
+  /** Moves the time of a directory that was renamed, alone or with its parent. Returns the directories that are gone. */
+  #followFolders(stored: Map<string, HiddenPath>, folders: readonly string[]): readonly MissedFolder[] {
+    const hasLeft = ([path, hidden]: readonly [string, HiddenPath]) => this.#hasLeft(path, hidden);
+    if (!stored.entries().some(hasLeft)) return [];
+    // The cause may be a mount that is newer than the cached table.
+    this.#context.deps.scans.mounts.expire();
+    const left = [...stored].filter(hasLeft);
+    const near = new Set(left.flatMap(([path]) => [dirname(path), basename(path)]));
+    const mayBeRenamed = (folder: string) => near.has(dirname(folder)) || near.has(basename(folder));
+    const byKey = new Map(folders.filter(mayBeRenamed).map((one) => [this.#folderAt(one)?.key, one]));
+    // Whatever has the path now was not searched either.
+    for (const [path, { searchedAtMs, patterns }] of left) stored.set(path, { searchedAtMs, patterns });
+    const nowMs = this.#context.deps.clock.wallMs();
+    const deleted: MissedFolder[] = [];
     for (const [path, hidden] of left) {
-      const newPath = byKey.get(hidden.folderKey);
-      if (newPath === undefined) deleted.push(path);
-      else stored.set(newPath, hidden);
+      const newPath = byKey.get(hidden.folder?.key);
+      if (newPath !== undefined) stored.set(newPath, hidden);
+      else deleted.push({ path, wasOverdue: nowMs - hidden.searchedAtMs > SCRATCH_FOLDER_MAX_MS });
     }
     return deleted;
   }
 
-  get #stored(): ReadonlyMap<string, HiddenPath> {
-    return this.#context.deps.checkpoints.hiddenPathsOf(this.#context.entry.path);
+  /** A volume that is mounted over the directory, or not mounted yet, doesn't count. */
+  #hasLeft(path: string, hidden: HiddenPath): boolean {
+    const { mounts } = this.#context.deps.scans;
+    if (hidden.folder === undefined || !this.#isOnItsMount(path, hidden)) return false;
+    if (mounts.refusalBehind(path) !== undefined) return false;
+    try {
+      const stats = statFile(path);
+      return stats === undefined || stableKeyOf(stats) !== hidden.folder.key;
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      return errorCode(error) === "ENOTDIR";
+    }
   }
 
-  #store(paths: ReadonlyMap<string, HiddenPath>): void {
+  #isOnItsMount(path: string, { folder }: HiddenPath): boolean {
+    return folder === undefined || folder.mount === this.#mountPointOf(path);
+  }
+
+  #folderAt(path: string): HiddenPath["folder"] {
+    const stats = statOf(path);
+    return stats?.isDirectory() ? { key: stableKeyOf(stats), mount: this.#mountPointOf(path) } : undefined;
+  }
+
+  #mountPointOf(path: string): string {
+    return this.#context.deps.scans.mounts.mountOf(path)?.at ?? "/";
+  }
+
+  get #stored(): ByPath {
+    return this.#context.deps.checkpoints.hiddenPaths.get(this.#context.entry.path) ?? new Map();
+  }
+
+  #store(paths: ByPath): void {
     const before = this.#stored;
     if (paths.size !== before.size || paths.entries().some(([path, one]) => before.get(path) !== one))
       this.#context.deps.checkpoints.setHiddenPaths(this.#context.entry.path, paths);
   }
 }
 
-/** A limit hides any path. Permission may be denied for a name that doesn't exist, so that leads to the directory which denies it. */
-function hiddenBy({ code, params }: Problem): {
-  readonly path: string;
-  readonly folderKey?: string | undefined;
-} {
-  if (code !== "folder-permission-denied" && code !== "file-permission-denied")
-    return { path: ("path" in params ? params.path : undefined) ?? "/" };
-  const isReachable = (path: string) =>
-    unlessSystemError(() => lstatSync(path)) !== undefined || !mayExist(path);
-  const path = withAncestors(params.path).find(isReachable) ?? "/";
-  return { path, folderKey: folderKeyAt(path) };
+/** Whether the agent may look the name up in its directory. */
+function isReachable(path: string): boolean {
+  return unlessSystemError(() => lstatSync(path)) !== undefined || !mayExist(path);
 }
 
-function folderKeyAt(path: string): string | undefined {
-  const stats = statOf(path);
-  return stats?.isDirectory() === true ? stableKeyOf(stats) : undefined;
-}
-
-function earliestSearchMs(path: string, hidden: ReadonlyMap<string, HiddenPath>): number | undefined {
+/** Of the hidden paths at or above this one, the one that has gone unsearched for longest. */
+function earliestAbove(path: string, hidden: ByPath): HiddenPath | undefined {
   if (hidden.size === 0) return undefined;
-  const times = withAncestors(path).flatMap((one) => hidden.get(one)?.searchedAtMs ?? []);
-  return times.length === 0 ? undefined : Math.min(...times);
+  return withAncestors(path)
+    .flatMap((one) => hidden.get(one) ?? [])
+    .sort((a, b) => a.searchedAtMs - b.searchedAtMs)[0];
 }
 
 /** The path, and then each directory above it. */

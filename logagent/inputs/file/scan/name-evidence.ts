@@ -33,7 +33,7 @@ import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint
 import type { NameEvents } from "../discovery/hint-relays.ts";
 import type { Hint } from "../discovery/hints.ts";
 import { type NameLog, TRACKED_FILES_MAX, type TrackedFile } from "../discovery/name-log.ts";
-import { NewFolders } from "../discovery/new-folders.ts";
+import { type MissedFolder, NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { Doubt } from "../reader/search-coverage.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
@@ -174,9 +174,12 @@ export class NameEvidence {
     if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
   }
 
-  /** Reports a directory that is gone, and whose logs no scan has listed. Without `anyDepth`, not if only `**` matches it. */
-  reportFolder(folder: string, options = { anyDepth: true }): void {
-    const pattern = this.#pattern.logsIn(folder, options).find((one) => this.#maySelectSome(one));
+  /** Reports a directory that is gone, and whose logs no scan has listed. */
+  reportFolder({ path, wasOverdue }: MissedFolder): void {
+    // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
+    const pattern = this.#pattern
+      .logsIn(path, { anyDepth: wasOverdue })
+      .find((one) => this.#maySelectSome(one));
     if (pattern !== undefined) this.#report(pattern);
   }
 
@@ -366,9 +369,7 @@ export class NameEvidence {
   }
 
   #reportMissedFolders(entered: ReadonlySet<string> = new Set()): void {
-    // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
-    for (const { path, wasOverdue } of this.#newFolders.takeMissed(entered, this.#scannedEvents))
-      this.reportFolder(path, { anyDepth: wasOverdue });
+    for (const folder of this.#newFolders.takeMissed(entered, this.#scannedEvents)) this.reportFolder(folder);
   }
 
   /** Other entries, `excludePaths` and the selection of pods decide by a log's path, so two unlike examples stand for all. */
@@ -486,8 +487,7 @@ function datedTargetOf({ logPath, possibleTarget }: TrackedFile): string | undef
 
 function possibleArchivesOf({ state, path, logPath, ownArchive, wasListed }: TrackedFile): readonly string[] {
   if (state === "archived" && ownArchive !== undefined) return [ownArchive];
-  const isGone = state === "archived" || state === "moved";
-  return wasListed === true && isGone && path === logPath ? archivePathsOf(path) : [];
+  return wasListed === true && state === "moved" && path === logPath ? archivePathsOf(path) : [];
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {

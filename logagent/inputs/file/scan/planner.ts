@@ -7,6 +7,7 @@ import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { MissedFolder } from "../discovery/new-folders.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { whyPolled } from "../discovery/watch-mode.ts";
 import { yieldToEarlierEntry } from "../reader/renamed-to-entry.ts";
@@ -61,7 +62,7 @@ export interface ScanPlan {
 
 interface PlanListeners extends Pick<MatchOptions, "onListed"> {
   /** Gets a directory that was deleted while it was unreadable. */
-  readonly onHiddenFolderGone?: (folder: string) => void;
+  readonly onHiddenFolderGone?: (folder: MissedFolder) => void;
 }
 
 /** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
@@ -110,6 +111,11 @@ export class ScanPlanner {
   /** The folders that would show a new file. A full scan replaces the set, and a partial one changes it. */
   get folders(): ReadonlySet<string> {
     return this.#folders.all;
+  }
+
+  /** Whether the last full scan has stopped at a limit, and so may have missed any file. */
+  get isAtLimit(): boolean {
+    return this.#hidden.isAtLimit;
   }
 
   /** Whether a full scan can take seconds. */
@@ -370,7 +376,7 @@ export class ScanPlanner {
     findings: Findings,
     options: Omit<
       SearchOptions,
-      "searchedAtMs" | "coveredSinceMs" | "isFirstAt" | "postponedPaths" | "uncheckedPaths"
+      "searchedAtMs" | "coveredSinceMs" | "isFirst" | "wasUnobserved" | "postponedPaths" | "uncheckedPaths"
     > & {
       readonly atMs: number;
     },
@@ -386,13 +392,15 @@ export class ScanPlanner {
       ...options,
       postponedPaths: this.#racedPaths,
       uncheckedPaths: this.#uncheckedPaths,
-      isFirstAt: (path) => this.#isFirstSearch || this.#hidden.searchedAtMs(path) !== undefined,
+      isFirst: this.#isFirstSearch,
+      wasUnobserved: (path) => this.#isFirstSearch || this.#hidden.revealedSinceMs(path) !== undefined,
       searchedAtMs: (path) =>
         Math.min(
           this.#unsearchedSinceMs,
-          (this.#hidden.searchedAtMs(path) ?? Number.POSITIVE_INFINITY) - KERNEL_TICK_MS,
+          (this.#hidden.revealedSinceMs(path) ?? Number.POSITIVE_INFINITY) - KERNEL_TICK_MS,
         ),
-      coveredSinceMs: this.#inheritedMs === undefined ? undefined : coveredSinceMs,
+      coveredSinceMs:
+        this.#inheritedMs === undefined && !this.#hidden.needsSearch ? undefined : coveredSinceMs,
     });
     options.signal.throwIfAborted();
     this.#uncheckedPaths = new Set(findings.racedPaths);
@@ -405,7 +413,7 @@ export class ScanPlanner {
     if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;
-      this.#hidden.searched();
+      this.#hidden.forgetRevealed();
     }
     this.#racedPaths = findings.racedPaths;
     this.#ownersVersion = version;
@@ -429,7 +437,7 @@ export class ScanPlanner {
   /** No checkpoint can have expired for a file that was hidden, so its time has no lower limit. */
   #coveredSinceMs(path: string): number | undefined {
     const coveredMs = this.#coveredSince.at(path);
-    const hiddenMs = this.#hidden.searchedAtMs(path);
+    const hiddenMs = this.#hidden.owedSinceMs(path);
     return hiddenMs === undefined ? coveredMs : Math.min(hiddenMs, coveredMs ?? hiddenMs);
   }
 

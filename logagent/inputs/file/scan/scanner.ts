@@ -146,7 +146,7 @@ export class Scanner {
     const { racedPaths } = findings;
     if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
     // The next run starts the blind window of each unknown path at that time, so only a sure scan may advance it.
-    const isSure = scanPlan.hasSearched && racedPaths.size === 0;
+    const isSure = scanPlan.hasSearched && racedPaths.size === 0 && !this.planner.isAtLimit;
     if (!this.#isMarked && (isSure || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;

@@ -215,24 +215,34 @@ suite("checkpoints on disk", () => {
       assert.ok(!again.wasApplied("/var/log/other"));
     });
 
-    test("keeps the time of the last pruning across a long stop", async () => {
+    test("counts the retention from the last run, even a short one, and not from the end of a stop", async () => {
       const store = await open();
       const { prunedAtMs } = store;
       store.markApplied("/var/log/*.log");
       await store.close();
       clock.advance(3 * CHECKPOINT_RETENTION_MS);
-      assert.equal((await open()).prunedAtMs, prunedAtMs);
+      const shortRun = await open();
+      assert.equal(shortRun.prunedAtMs, prunedAtMs);
+      shortRun.markApplied("/var/log/other");
+      await shortRun.close();
+      clock.advance(CHECKPOINT_RETENTION_MS);
+      assert.equal((await open()).prunedAtMs, prunedAtMs + 3 * CHECKPOINT_RETENTION_MS);
     });
 
     test("keeps the hidden paths of an entry across a restart, until it has none", async () => {
       const entry = "/var/log/*/*.log";
-      const hidden = new Map([["/var/log/private", { searchedAtMs: 7, folderKey: "12:34" }]]);
+      const hidden = new Map([
+        [
+          "/var/log/private",
+          { searchedAtMs: 7, patterns: { path: entry }, folder: { key: "12:34", mount: "/" } },
+        ],
+      ]);
       for (const paths of [hidden, new Map()]) {
         const store = await open();
         store.markApplied(entry);
         store.setHiddenPaths(entry, paths);
         await store.close();
-        assert.deepEqual((await open()).hiddenPathsOf(entry), paths);
+        assert.deepEqual((await open()).hiddenPaths.get(entry) ?? new Map(), paths);
       }
       assert.doesNotMatch(readFileSync(current(), "utf8"), /hiddenPaths/);
     });
