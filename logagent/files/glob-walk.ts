@@ -440,8 +440,8 @@ class Walk {
       return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
-      // A symlink loop matches nothing. An inaccessible target may have logs, and listing it reports the problem.
-      return errorCode(error) === "EACCES";
+      // A symlink loop matches nothing. An inaccessible target may have logs, unless the link is named like a file.
+      return errorCode(error) === "EACCES" && !/.\.[a-z]+$/.test(entry.name);
     }
   }
 }

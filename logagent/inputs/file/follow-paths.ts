@@ -5,6 +5,7 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { continueFromOtherSinks } from "./continue-from-sink.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import { commit } from "./registry/commit.ts";
+import { passOnHiddenPaths } from "./scan/hidden-paths.ts";
 import { LinkedPaths, reassign } from "./scan/linked-paths.ts";
 import type { TailDeps } from "./task/context.ts";
 
@@ -20,6 +21,7 @@ export async function followPaths(
   const { checkpoints, owners, clock, scans } = deps;
   const widened = entries.filter((entry) => owners.excludesLess(entry) && checkpoints.wasApplied(entry.path));
   owners.setOrder(entries);
+  passOnHiddenPaths(entries, deps);
   // Files that were rotated while excluded are not searched for, just like those rotated before the entry existed.
   for (const { path } of widened) checkpoints.markApplied(path);
   const byPath = new Map(entries.map((entry) => [entry.path, { fields: {}, ...entry }]));

@@ -33,12 +33,17 @@ export interface CheckpointContent {
 
 /** A file or a directory that a problem hides from an entry's searches. */
 export interface HiddenPath {
-  /** Its last complete search, in milliseconds since the Unix epoch. */
-  readonly searchedAtMs: number;
-  /** What the entry selected at that time. */
-  readonly patterns: { readonly path: string; readonly excludePaths?: string[] };
+  /** What the entry has selected since the path's last complete search, oldest first. Never empty. */
+  readonly selections: readonly Selection[];
   /** Of a directory that denies access: its inode and creation time, and the mount point of its file system. */
   readonly folder?: { readonly key: string; readonly mount: string };
+}
+
+/** The patterns of an entry from `sinceMs` on, in milliseconds since the Unix epoch. */
+export interface Selection {
+  readonly sinceMs: number;
+  readonly path: string;
+  readonly excludePaths: string[];
 }
 
 type StoredHiddenPaths = Readonly<Record<string, Readonly<Record<string, HiddenPath>>>>;

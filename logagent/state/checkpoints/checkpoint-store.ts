@@ -101,7 +101,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
     for (const [entry, paths] of Object.entries(content.hiddenPaths ?? {}))
-      if (this.#applied.has(entry)) this.#hiddenPaths.set(entry, new Map(Object.entries(paths)));
+      this.#hiddenPaths.set(entry, new Map(Object.entries(paths)));
     for (const checkpoint of content.files)
       this.#index.add(withCommonLayout(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true }));
     this.#writer = new CheckpointWriter({

@@ -185,6 +185,46 @@ inNamespace(
       assert.deepEqual([agent.lines(), agent.losses()], [["0", "b"], []]);
     });
 
+    test("a log is owed from when an edit selected it, across restarts", async (t) => {
+      const entry = { path: "*/*.log", excludePaths: ["/**/app.log*"] };
+      const agent = await start(t, { ...busy, entries: [entry] });
+      await agent.run(whileLocked("echo secret > logs/app.log", "mv logs/app.log logs/app.log.2"), SEARCH);
+      await agent.runWhileStopped(() => Object.assign(entry, { excludePaths: [] }));
+      await agent.run(whileLocked(...rotate), SEARCH);
+      await agent.runWhileStopped(script());
+      await agent.runWhileStopped(script());
+      await agent.run("chmod 755 logs", SEARCH);
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "a", "b"], []]);
+    });
+
+    test("an edited glob leaves no time behind that a rollback would take for a loss", async (t) => {
+      const entry = { path: "*/*.log" };
+      const agent = await start(t, { ...busy, entries: [entry] });
+      await agent.runWhileStopped(() => Object.assign(entry, { path: "*/*.{log,txt}" }));
+      await agent.run("chmod 755 logs", SEARCH);
+      await agent.run("rmdir logs", SEARCH);
+      await agent.runWhileStopped(() => Object.assign(entry, { path: "*/*.log" }));
+      assert.deepEqual([agent.lines(), agent.losses()], [["0"], []]);
+    });
+
+    test("an unreadable volume that is unmounted is no loss, and is forgotten after some weeks", async (t) => {
+      const agent = await start(t, { ...busy, before: "mkdir logs" });
+      const { checkpoints } = agent.tasks[0]!.source.streams.context.deps;
+      await agent.run("mount -t tmpfs -o mode=0 none logs", SEARCH);
+      await agent.run("umount -l logs; rmdir logs", SEARCH);
+      assert.equal(checkpoints.hiddenPaths.size, 1);
+      t.mock.method(agent.clock, "wallMs", () => Date.now() + 40 * 86_400_000);
+      await agent.run(":", SEARCH);
+      assert.deepEqual([checkpoints.hiddenPaths.size, agent.losses()], [0, []]);
+    });
+
+    test("a link to a file in an unreadable directory is no problem for a glob of directories", async (t) => {
+      const before = "mkdir links logs; ln -s ../logs/out.txt links/; chmod 0 logs";
+      const agent = await start(t, { entries: [{ path: "links/*/*.log" }], before });
+      agent.exec("chmod 755 logs");
+      assert.deepEqual(agent.warnings(), []);
+    });
+
     test("an unreadable directory keeps its time when its parent is renamed", async (t) => {
       const agent = await start(t, {
         entries: [{ path: "**/*.log" }],

@@ -10,9 +10,9 @@ import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import type { PathOwners } from "../discovery/owners.ts";
 import { BufferFolder, fitsIn } from "./buffer-folder.ts";
 import type { OpenFile } from "./open-file.ts";
-import type { PathOwners } from "../discovery/owners.ts";
 import { CHECKPOINT_RETENTION_MS, PRUNE_INTERVAL_MS } from "./pruner.ts";
 import { UnshippedEnds } from "./unshipped-ends.ts";
 
@@ -251,17 +251,12 @@ export class DiskBuffer {
     }
   }
 
-  /** Whether a stream has a copy that an entry of the config is to ship. It doesn't expire, even if the clock jumps by days. */
-  isOwed(checkpoint: Checkpoint): boolean {
-    return this.copies.endOf(checkpoint) > 0 && this.#options.owners.known(checkpoint.entry) !== undefined;
-  }
-
   /**
-   * A copy that no entry reads is kept as long as a checkpoint is. So is one without a checkpoint: the checkpoints may be
-   * lost, and the positions in Kafka may restore it.
+   * A copy doesn't expire while its entry is in the config, even if the clock jumps by days. Any other is kept as long as a
+   * checkpoint is, also one without a checkpoint: the checkpoints may be lost, and the positions in Kafka may restore it.
    */
   async #removeFinished(): Promise<void> {
-    const { checkpoints, clock, logger } = this.#options;
+    const { checkpoints, owners, clock, logger } = this.#options;
     const mayExpire = clock.monotonicMs() - this.#startedAtMs >= PRUNE_INTERVAL_MS;
     const finished: string[] = [];
     this.#unknown ??= this.#listUnknown();
@@ -269,9 +264,9 @@ export class DiskBuffer {
       const checkpoint = checkpoints.everNamed(id);
       if (checkpoint !== undefined) this.#unknown.delete(id);
       const unusedMs = clock.wallMs() - (checkpoint?.seenAtMs ?? changedAtMs);
-      const isOwed = checkpoint !== undefined && this.isOwed(checkpoint);
+      const hasEntry = checkpoint !== undefined && owners.known(checkpoint.entry) !== undefined;
       if (checkpoint === undefined ? !this.#unknown.has(id) : isShipped(checkpoint, size)) finished.push(id);
-      else if (mayExpire && !isOwed && unusedMs > CHECKPOINT_RETENTION_MS) {
+      else if (mayExpire && !hasEntry && unusedMs > CHECKPOINT_RETENTION_MS) {
         logger.error(
           { file: id, path: checkpoint?.path, diskBytes },
           "removing unshipped lines from the disk buffer, because no entry has read them for a day",

@@ -11,7 +11,7 @@ import { commitWithoutTask } from "./commit.ts";
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
 export const CHECKPOINT_RETENTION_MS = 24 * 3600 * 1000;
 /** A file in a persistent volume returns with the next pod that mounts it, such as that of a monthly job. */
-const VOLUME_RETENTION_MS = 35 * CHECKPOINT_RETENTION_MS;
+export const VOLUME_RETENTION_MS = 35 * CHECKPOINT_RETENTION_MS;
 /** Also delays the first pruning, so that every entry has had time to find its files. */
 export const PRUNE_INTERVAL_MS = 10 * 60 * 1000;
 

@@ -8,7 +8,8 @@ import { newAccount } from "../../../state/checkpoints/account.ts";
 import {
   type Checkpoint,
   type FileIdentity,
-  isDetached, isDone,
+  isDetached,
+  isDone,
   keyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
@@ -176,13 +177,7 @@ export class FileRegistry {
       !isDone(checkpoint) &&
       checkpoint.presence !== "missing" &&
       this.#options.owners.known(checkpoint.entry) !== undefined;
-    return (
-      awaitsTask ||
-      this.#inFlight.has(checkpoint.id) ||
-      this.fileOf(checkpoint)?.checkpoint === checkpoint ||
-      this.buffer.isOwed(checkpoint) ||
-      this.lateWrites.rotated.isWatching(checkpoint)
-    );
+    return awaitsTask || this.#inFlight.has(checkpoint.id) || this.lateWrites.rotated.isWatching(checkpoint);
   }
 
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {

@@ -3,20 +3,28 @@
 
 import { lstatSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
-import { excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { mayOverlap } from "../../../../conf/fleet/replay.ts";
 import { mayExist, statOf } from "../../../files/stat.ts";
 import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
-import type { HiddenPath } from "../../../state/checkpoints/checkpoint-codec.ts";
+import type { HiddenPath, Selection } from "../../../state/checkpoints/checkpoint-codec.ts";
 import type { MissedFolder } from "../discovery/new-folders.ts";
-import type { SourceContext } from "../task/context.ts";
+import { VOLUME_RETENTION_MS } from "../registry/pruner.ts";
+import type { SourceContext, TailDeps } from "../task/context.ts";
 
 /** Programs delete their private scratch directories sooner. */
 const SCRATCH_FOLDER_MAX_MS = 60_000;
+
+/** Each edit of an entry's patterns adds one to a path that stays hidden. */
+const SELECTIONS_MAX = 100;
+
+const exclusions = new WeakMap<Selection, ExcludedPaths | undefined>();
 
 type ByPath = ReadonlyMap<string, HiddenPath>;
 
@@ -46,42 +54,34 @@ export class HiddenPaths {
 
   /** When a file or directory was last searched, if it has been hidden since and can be searched now. */
   revealedSinceMs(path: string): number | undefined {
-    return earliestAbove(path, this.#revealed)?.searchedAtMs;
+    const hidden = earliestAbove(path, this.#revealed);
+    return hidden && searchedAtMsOf(hidden);
   }
 
-  /** Like `revealedSinceMs`, but only for a log that was selected when it was hidden. */
+  /** Like `revealedSinceMs`, but no earlier than since when the log has been selected without a break. */
   owedSinceMs(log: string): number | undefined {
-    const hidden = earliestAbove(log, this.#revealed);
-    if (hidden === undefined || excludedPaths(hidden.patterns)?.has(log) === true) return undefined;
-    const globs = this.#context.deps.owners.globsOf(hidden.patterns.path);
-    return matchesAny(globs, log) ? hidden.searchedAtMs : undefined;
+    const { selections = [] } = earliestAbove(log, this.#revealed) ?? {};
+    const leavesOut = (one: Selection) =>
+      !matchesAny(this.#context.deps.owners.globsOf(one.path), log) ||
+      exclusions.getOrInsertComputed(one, excludedPaths)?.has(log) === true;
+    return selections[selections.findLastIndex(leavesOut) + 1]?.sinceMs;
   }
 
-  /** Returns the directories that were deleted or replaced while they were unreadable. Nothing shows whether they had logs. */
+  /**
+   * Stores what a full scan has found hidden, and notes what no longer is. Returns the directories that were deleted or replaced
+   * while they were unreadable. Nothing shows whether they had logs.
+   */
   update({ problems, folders, searchedAtMs }: ScanFacts): readonly MissedFolder[] {
-    const stored = new Map([...this.#inherited(), ...this.#stored]);
+    this.isAtLimit = problems.some(({ code }) => code === "too-many-files" || code === "too-many-folders");
+    const stored = new Map(this.#stored);
     const deleted = this.#followFolders(stored, folders);
-    const { path: glob, excludePaths } = this.#context.patterns;
-    const own = { searchedAtMs, patterns: { path: glob, ...(excludePaths && { excludePaths }) } };
-    const hidden = new Set<string>();
-    const isHidden = (path: string) => withAncestors(path).some((one) => hidden.has(one));
-    this.isAtLimit = false;
-    for (const { code, params } of problems) {
-      const named = "path" in params ? params.path : undefined;
-      if (named === undefined) this.isAtLimit = true;
-      if (named === undefined || isHidden(named)) continue;
-      const isDenied = code === "folder-permission-denied" || code === "file-permission-denied";
-      // Permission is denied for any name below such a directory, even one that doesn't exist.
-      const path = isDenied ? (withAncestors(named).find(isReachable) ?? named) : named;
-      hidden.add(path);
-      if (stored.get(path)?.folder !== undefined) continue;
-      const { searchedAtMs, patterns } = earliestAbove(path, stored) ?? own;
-      const folder = isDenied ? this.#folderAt(path) : undefined;
-      if (folder !== undefined) stored.set(path, { searchedAtMs, patterns, folder });
-      else stored.getOrInsert(path, { searchedAtMs, patterns });
-    }
-    const isRevealed = ([path, one]: readonly [string, HiddenPath]) =>
-      !isHidden(path) && (this.#isOnItsMount(path, one) || mayExist(path));
+    const hidden = this.#addHidden(stored, problems, searchedAtMs);
+    const expiredMs = this.#context.deps.clock.wallMs() - VOLUME_RETENTION_MS;
+    const isRevealed = ([path, one]: readonly [string, HiddenPath]) => {
+      if (isAtOrBelowAny(path, hidden)) return false;
+      const awaitsMount = !this.#isOnItsMount(path, one) && !mayExist(path);
+      return !awaitsMount || searchedAtMsOf(one) < expiredMs;
+    };
     this.#revealed = new Map(stored.entries().filter(isRevealed));
     this.#store(stored);
     return deleted;
@@ -94,16 +94,32 @@ export class HiddenPaths {
     this.#revealed = new Map();
   }
 
-  /** An entry whose `path` was edited continues from the times of the one that it replaces. */
-  #inherited(): readonly (readonly [string, HiddenPath])[] {
-    const { entry, deps } = this.#context;
-    if (entry.from === "end" || deps.checkpoints.wasApplied(entry.path)) return [];
-    const isReplaced = (other: string) =>
-      deps.owners.known(other) === undefined &&
-      (mayOverlap(other, entry.path) || mayOverlap(entry.path, other));
-    return [...deps.checkpoints.hiddenPaths].flatMap(([other, paths]) =>
-      isReplaced(other) ? [...paths] : [],
-    );
+  /** Adds the paths that these problems hide, and returns them. A new one keeps the time of a directory above it. */
+  #addHidden(
+    stored: Map<string, HiddenPath>,
+    problems: readonly Problem[],
+    searchedAtMs: number,
+  ): ReadonlySet<string> {
+    const { patterns, deps } = this.#context;
+    const current = { sinceMs: searchedAtMs, path: patterns.path, excludePaths: patterns.excludePaths ?? [] };
+    const hidden = new Set<string>();
+    let hasFreshMounts = false;
+    for (const { code, params } of problems) {
+      const named = "path" in params ? params.path : undefined;
+      if (named === undefined || isAtOrBelowAny(named, hidden)) continue;
+      const isDenied = code === "folder-permission-denied" || code === "file-permission-denied";
+      // Permission is denied for any name below such a directory, even one that doesn't exist.
+      const path = isDenied ? (withAncestors(named).find(isReachable) ?? named) : named;
+      hidden.add(path);
+      const before = stored.get(path);
+      if (before === undefined && !hasFreshMounts) deps.scans.mounts.expire();
+      hasFreshMounts ||= before === undefined;
+      const selections = withSelection((before ?? earliestAbove(path, stored))?.selections ?? [], current);
+      const folder = before?.folder ?? (isDenied ? this.#folderAt(path) : undefined);
+      if (selections !== before?.selections || folder !== before.folder)
+        stored.set(path, { selections, ...(folder && { folder }) });
+    }
+    return hidden;
   }
 
   /** Moves the time of a directory that was renamed, alone or with its parent. Returns the directories that are gone. */
@@ -117,13 +133,13 @@ export class HiddenPaths {
     const mayBeRenamed = (folder: string) => near.has(dirname(folder)) || near.has(basename(folder));
     const byKey = new Map(folders.filter(mayBeRenamed).map((one) => [this.#folderAt(one)?.key, one]));
     // Whatever has the path now was not searched either.
-    for (const [path, { searchedAtMs, patterns }] of left) stored.set(path, { searchedAtMs, patterns });
+    for (const [path, { selections }] of left) stored.set(path, { selections });
     const nowMs = this.#context.deps.clock.wallMs();
     const deleted: MissedFolder[] = [];
     for (const [path, hidden] of left) {
       const newPath = byKey.get(hidden.folder?.key);
       if (newPath !== undefined) stored.set(newPath, hidden);
-      else deleted.push({ path, wasOverdue: nowMs - hidden.searchedAtMs > SCRATCH_FOLDER_MAX_MS });
+      else deleted.push({ path, wasOverdue: nowMs - searchedAtMsOf(hidden) > SCRATCH_FOLDER_MAX_MS });
     }
     return deleted;
   }
@@ -166,6 +182,38 @@ export class HiddenPaths {
   }
 }
 
+/** Gives the hidden paths of the entries that have left the config to those that may match the same logs, as after an edit of `path`. */
+export function passOnHiddenPaths(
+  entries: readonly (Pick<FileEntry, "path"> & Partial<FileEntry>)[],
+  { checkpoints, owners }: Pick<TailDeps, "checkpoints" | "owners">,
+): void {
+  for (const [former, paths] of [...checkpoints.hiddenPaths]) {
+    if (owners.known(former) !== undefined) continue;
+    checkpoints.setHiddenPaths(former, new Map());
+    for (const { path, from } of entries) {
+      const startsAtEnd = from === "end" && !checkpoints.wasApplied(path);
+      const overlaps = mayOverlap(former, path) || mayOverlap(path, former);
+      if (overlaps && !startsAtEnd && owners.known(path) !== undefined)
+        checkpoints.setHiddenPaths(path, new Map([...paths, ...(checkpoints.hiddenPaths.get(path) ?? [])]));
+    }
+  }
+}
+
+function searchedAtMsOf({ selections }: HiddenPath): number {
+  return selections[0]?.sinceMs ?? Number.POSITIVE_INFINITY;
+}
+
+/** Returns the same list if its last patterns are the current ones. */
+function withSelection(selections: readonly Selection[], current: Selection): readonly Selection[] {
+  const last = selections.at(-1);
+  const isSame = last?.path === current.path && isDeepStrictEqual(last.excludePaths, current.excludePaths);
+  return isSame ? selections : [...selections, current].slice(-SELECTIONS_MAX);
+}
+
+function isAtOrBelowAny(path: string, roots: ReadonlySet<string>): boolean {
+  return withAncestors(path).some((one) => roots.has(one));
+}
+
 /** Whether the agent may look the name up in its directory. */
 function isReachable(path: string): boolean {
   return unlessSystemError(() => lstatSync(path)) !== undefined || !mayExist(path);
@@ -176,7 +224,7 @@ function earliestAbove(path: string, hidden: ByPath): HiddenPath | undefined {
   if (hidden.size === 0) return undefined;
   return withAncestors(path)
     .flatMap((one) => hidden.get(one) ?? [])
-    .sort((a, b) => a.searchedAtMs - b.searchedAtMs)[0];
+    .sort((a, b) => searchedAtMsOf(a) - searchedAtMsOf(b))[0];
 }
 
 /** The path, and then each directory above it. */

@@ -234,7 +234,10 @@ suite("checkpoints on disk", () => {
       const hidden = new Map([
         [
           "/var/log/private",
-          { searchedAtMs: 7, patterns: { path: entry }, folder: { key: "12:34", mount: "/" } },
+          {
+            selections: [{ sinceMs: 7, path: entry, excludePaths: [] }],
+            folder: { key: "12:34", mount: "/" },
+          },
         ],
       ]);
       for (const paths of [hidden, new Map()]) {
