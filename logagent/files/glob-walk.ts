@@ -15,6 +15,9 @@ import { fileErrorProblem, folderErrorProblem, refusalProblem, wrongTypeProblem 
 import { type FileStats, statOf } from "./stat.ts";
 import type { Subtrees } from "./subtrees.ts";
 
+/** Other extensions may be part of a directory's name, as in `example.com`. */
+const FILE_NAME = /\.(?:log|txt|out|err|json|conf|pid|sock|gz)$/;
+
 const FILES_PER_ENTRY_MAX = 100_000;
 const FOLDERS_PER_SCAN_MAX = 20_000;
 const DEPTH_MAX = 64;
@@ -441,7 +444,7 @@ class Walk {
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       // A symlink loop matches nothing. An inaccessible target may have logs, unless the link is named like a file.
-      return errorCode(error) === "EACCES" && !/.\.[a-z]+$/.test(entry.name);
+      return errorCode(error) === "EACCES" && !FILE_NAME.test(entry.name);
     }
   }
 }

@@ -266,7 +266,7 @@ inNamespace(
       });
 
     test("a directory link into an unreadable directory is a problem, and its logs arrive after the fix", async (t) => {
-      const before = "mkdir -p links logs/d; ln -s ../logs/d links/d; chmod 0 logs";
+      const before = "mkdir -p links logs/d; ln -s ../logs/d links/example.com; chmod 0 logs";
       const agent = await start(t, { entries: [{ path: "links/*/*.log" }], before });
       await agent.run(whileLocked("echo 1 > logs/d/job.log", "gzip logs/d/job.log"), SEARCH);
       const problems = agent.tasks[0]!.source.streams.context.problems.list().map(({ code }) => code);
