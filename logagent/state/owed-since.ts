@@ -51,6 +51,7 @@ export function entryKey(sink: string, path: string): string {
   return `${sink} ${path}`;
 }
 
-function mayShareFiles(a: string, b: string): boolean {
+/** Whether the `path`s of two entries may match the same file. */
+export function mayShareFiles(a: string, b: string): boolean {
   return a === b || mayOverlap(a, b) || mayOverlap(b, a);
 }

@@ -10,10 +10,10 @@ import { matchesAny } from "../../../../base/patterns/glob.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import { mayOverlap } from "../../../../conf/fleet/replay.ts";
 import { mayExist, statOf } from "../../../files/stat.ts";
 import { stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { HiddenPath, Selection } from "../../../state/checkpoints/checkpoint-codec.ts";
+import { mayShareFiles } from "../../../state/owed-since.ts";
 import type { MissedFolder } from "../discovery/new-folders.ts";
 import { VOLUME_RETENTION_MS } from "../registry/pruner.ts";
 import type { SourceContext, TailDeps } from "../task/context.ts";
@@ -192,8 +192,7 @@ export function passOnHiddenPaths(
     checkpoints.setHiddenPaths(former, new Map());
     for (const { path, from } of entries) {
       const startsAtEnd = from === "end" && !checkpoints.wasApplied(path);
-      const overlaps = mayOverlap(former, path) || mayOverlap(path, former);
-      if (overlaps && !startsAtEnd && owners.known(path) !== undefined)
+      if (mayShareFiles(former, path) && !startsAtEnd && owners.known(path) !== undefined)
         checkpoints.setHiddenPaths(path, new Map([...paths, ...(checkpoints.hiddenPaths.get(path) ?? [])]));
     }
   }
